@@ -48,6 +48,7 @@ extension SystemTests {
                         "--exclude-path", "/json",
                         // They take any method and any further path, which a description cannot say.
                         "--exclude-path", "/v1/check/{rule}", "--exclude-path", "/v1/auth-request/{rule}",
+                        "--exclude-path", "/v1/check-once/{rule}", "--exclude-path", "/v1/auth-request-once/{rule}",
                         // A wrong call gets its problem inside an answer of 200.
                         "--exclude-path", "/v1/batch",
                         // Its answer never ends.

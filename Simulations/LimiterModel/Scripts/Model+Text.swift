@@ -72,7 +72,7 @@ extension Model.Rule {
         fields += [
             isShadow ? "shadow: true" : nil, criticalPercent > 0 ? "reserveForCritical: \(criticalPercent)%" : nil,
         ]
-        if rememberIdsFor != 3_600 { fields.append("rememberIdsFor: \(rememberIdsFor.text)") }
+        if rememberIdsFor != 86_400 { fields.append("rememberIdsFor: \(rememberIdsFor.text)") }
         fields += [keepWindows.map { "keepWindows: \($0)" }, countsDays ? "usageBy: day" : nil]
         if !notifyAt.isEmpty { fields.append("notifyAt: [" + notifyAt.map { "\($0)%" }.joined(separator: ", ") + "]") }
         if !notifyAtCredits.isEmpty { fields.append("notifyAtCredits: \(notifyAtCredits)") }

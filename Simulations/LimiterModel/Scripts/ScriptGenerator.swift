@@ -42,13 +42,23 @@ package struct ScriptGenerator {
         let books: [ScriptStep] = ["r", "s"].flatMap {
             [.call(pastUsage(of: $0, key: "k")), .call(.notices(rule: $0)), .call(.journal(rule: $0))]
         }
-        guard !isInRealTime else { return first + middle + looks + books }
+        guard !isInRealTime else { return perhapsLending(first + middle + looks + books) }
         let start: [ScriptStep] = first + middle + looks + books + (chance(30) ? customer() : [])
         let end: [ScriptStep] =
             chance(50)
             ? (chance(75) ? lastWord() : lastTokens()) + looks
             : chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit()
-        return start + end + returns() + (chance(40) ? jobs() : []) + (chance(40) ? month() : [])
+        let all: [ScriptStep] = start + end + returns() + (chance(40) ? jobs() : []) + (chance(40) ? month() : [])
+        return perhapsLending(all) + (chance(40) ? automaticCalls() : [])
+    }
+
+    /// In half of the scripts, the rules lend their tokens although they bill them.
+    private mutating func perhapsLending(_ steps: [ScriptStep]) -> [ScriptStep] {
+        guard chance(50) else { return steps }
+        return steps.map { step in
+            guard case .call(.put(let rule), let node, let times) = step else { return step }
+            return .call(.put(rule.lending), node: node, times: times)
+        }
     }
 
     private var looks: [ScriptStep] { ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) } }
@@ -289,7 +299,7 @@ package struct ScriptGenerator {
             if chance(anew) { rule.delay = chance(10) ? 2 : nil }
             if chance(anew) { rule.isShadow = chance(7) }
             if chance(anew) { rule.criticalPercent = chance(15) ? 20 : 0 }
-            if chance(anew) { rule.rememberIdsFor = pick([300, 3_600, 3_600, 30 * 86_400]) }
+            if chance(anew) { rule.rememberIdsFor = pick([300, 3_600, 86_400, 30 * 86_400]) }
             if chance(anew) { rule.otherFields = ScriptGenerator.otherFields.filter { _ in chance(15) } }
             if chance(anew) { rule.keepWindows = pick([nil, nil, 1, 2, 12, 400]) }
             if chance(anew) { rule.countsDays = chance(25) }

@@ -17,6 +17,8 @@ package enum ScriptStep: Hashable, Sendable {
     case crash([Int])
     /// The same, as soon as a call has been answered.
     case crashAfter(Model.Call, node: Int, killed: [Int])
+    /// Releases automatic ids, which no later step repeats or undoes. That changes no answer.
+    case release([String], node: Int)
     /// Moves all wall clocks by so many days for three seconds.
     case wrongClocks(days: Int)
     /// Makes a call at each node at the same time, and lets a fault strike while they are under way.
@@ -25,12 +27,15 @@ package enum ScriptStep: Hashable, Sendable {
     /// In place of a node, an embedded client can ask for tokens, and cancel its waits.
     package static let client: Int = 3
 
+    /// The ids that begin with this are automatic.
+    package static let automaticPrefix: String = "auto-"
+
     var calls: [Model.Call] {
         switch self {
         case .call(let call, _, _), .hurriedCall(let call, _, _), .crashAfter(let call, _, _): [call]
         case .handover(_, _, let call, _): [call]
         case .race(let calls, _): calls
-        case .wait, .restart, .shutDown, .hangUp, .crash, .wrongClocks: []
+        case .wait, .restart, .shutDown, .hangUp, .crash, .wrongClocks, .release: []
         }
     }
 
@@ -69,6 +74,7 @@ extension ScriptStep: CustomStringConvertible {
         case .crash(let nodes): "kill and start node \(names(nodes))"
         case .crashAfter(let call, let node, let killed):
             "node \(node + 1), and then at once kill and start node \(names(killed)): \(call)"
+        case .release(let ids, let node): "\(name(node)): POST /v1/batch {\"release\":\(ids)}"
         case .wrongClocks(let days): "move all wall clocks by \(days) days for 3s"
         }
     }

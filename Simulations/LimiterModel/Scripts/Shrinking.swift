@@ -50,7 +50,7 @@ extension ScriptStep {
         case .handover(_, _, let call, let node): [.call(call, node: node)]
         case .crash(let nodes): [.restart(nodes)]
         case .shutDown: [.restart([0, 1, 2])]
-        case .call, .wait, .restart, .hangUp, .wrongClocks: []
+        case .call, .wait, .restart, .hangUp, .wrongClocks, .release: []
         }
     }
 }
@@ -59,7 +59,7 @@ extension Model.Rule {
     fileprivate var plainer: [Model.Rule] {
         var edits: [(inout Model.Rule) -> Void] = [
             { $0.otherFields = [] }, { $0.overrides = [:] }, { $0.delay = nil }, { $0.isShadow = false },
-            { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil }, { $0.rememberIdsFor = 3_600 },
+            { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil }, { $0.rememberIdsFor = 86_400 },
             { $0.keepWindows = nil }, { $0.countsDays = false }, { $0.notifyAt = [] }, { $0.notifyAtCredits = [] },
             { $0.journal = nil }, { $0.overage = nil },
         ]

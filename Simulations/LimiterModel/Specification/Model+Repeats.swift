@@ -72,7 +72,8 @@ extension Model {
             bury(earlier, of: call, under: id, in: names, as: .undone)
         }
         for name in names where hasActed {
-            let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
+            let usual: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 86_400
+            let life: Double = id.hasPrefix(ScriptStep.automaticPrefix) ? min(usual, Model.undoTime) : usual
             first.until = now + max(call.leastMemory, life)
             first.counted = invocation == nil ? [] : answer.counted.filter { $0.permit.name == name }
             self[name].ids[id] = first

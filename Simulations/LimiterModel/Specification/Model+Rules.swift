@@ -167,7 +167,7 @@ extension Model {
         package var delay: Double?
         package var isShadow: Bool = false
         package var criticalPercent: Int = 0
-        package var rememberIdsFor: Double = 3_600
+        package var rememberIdsFor: Double = 86_400
         package var keepWindows: Int?
         package var countsDays: Bool = false
         /// Shares of a quota in percent, in ascending order.
@@ -184,6 +184,15 @@ extension Model {
             blockFor: Double? = nil
         ) {
             (self.name, self.rate, self.quotas, self.plans, self.blockFor) = (name, rate, quotas, plans, blockFor)
+        }
+
+        /// The same with `lend: true`, unless it says `exact`.
+        package var lending: Rule {
+            var rule: Rule = self
+            if !otherFields.contains("exact: true"), !otherFields.contains("lend: true") {
+                rule.otherFields.append("lend: true")
+            }
+            return rule
         }
 
         var hasAccounts: Bool { !quotas.isEmpty || !plans.isEmpty || blockFor != nil }

@@ -3,19 +3,27 @@ import MillraceLimiterCore
 import MillraceNodeRuntime
 
 /// The journal's reader, and callers with ids who undo each call that ends without a verdict, and some others.
+///
+/// Half of the ids are automatic. A proxy copies some of their calls, and their releases are late, lost or repeated.
 final class JournalDriver {
     /// One invocation, and what its caller was told.
     final class BilledCall {
         let id: String
         let key: [UInt8]
         let cost: Int64
+        let isAutomatic: Bool
+        /// Whether an attempt has ended without a verdict.
+        var isInDoubt: Bool = false
         var isAdmitted: Bool = false
         /// What its lines may add up to. Nobody knows that while its caller waits, or if its caller has died.
         var possibleBills: [Int64]
 
-        init(id: String, key: String, cost: Int64) {
+        init(id: String, key: String, cost: Int64, isAutomatic: Bool) {
             (self.id, self.key, self.cost, possibleBills) = (id, Array(key.utf8), cost, [0, cost])
+            self.isAutomatic = isAutomatic
         }
+
+        var idempotencyKey: IdempotencyKey { isAutomatic ? IdempotencyKey(id)!.automatic : IdempotencyKey(id)! }
 
         var labels: [String: String] { ["order": id] }
     }
@@ -35,7 +43,9 @@ final class JournalDriver {
         (self.cluster, end) = (cluster, cluster.time + duration + 2 * JournalDriver.second)
         law.newRules = Set(cluster.options.rules.map(\.name))
         for number in 0..<30 {
-            let call = BilledCall(id: "order-\(number)", key: "quota-billed-\(number % 3)", cost: within(1...5))
+            let call = BilledCall(
+                id: "order-\(number)", key: "quota-billed-\(number % 3)", cost: within(1...5),
+                isAutomatic: number % 2 == 1)
             calls.append(call)
             cluster.after(within(0...duration)) { [self] _ in attempt(call, triesLeft: within(0...2)) }
         }
@@ -72,31 +82,47 @@ final class JournalDriver {
         let all: [JournalPage.Entry] = pages.flatMap(\.entries)
         let differs: Bool = Set(all).count > Set(all.map(\.number)).count
         let what: String? = differs ? "two nodes have different lines with one number" : law.add(newest)
-        fault = fault ?? what.map { ($0, cluster.time) }
+        let isLent: Bool = all.contains { $0.line.kind == .borrow && $0.line.rule == Tariff.meter.name }
+        fault = fault ?? (isLent ? "a meter has lent tokens" : what).map { ($0, cluster.time) }
     }
 
     // MARK: The callers
 
     private func attempt(_ call: BilledCall, triesLeft: Int64) {
-        let isSent: Bool = send(call, { Call(taking: $0.cost, from: $0.bucket, key: $0.key, within: 0) }) {
-            [self] decided in
+        let taking = { (permit: JointCall.Permit) in
+            Call(taking: permit.cost, from: permit.bucket, key: permit.key, within: 0)
+        }
+        if call.isAutomatic, within(0...1) == 0 { _ = send(call, taking) { _ in } }
+        let isSent: Bool = send(call, taking) { [self] decided in
             switch decided.decision.outcome {
             case .unavailable where triesLeft > 0:
+                call.isInDoubt = true
                 cluster.after(1) { [self] _ in attempt(call, triesLeft: triesLeft - 1) }
             case .unavailable, .limited: undo(call)
             case .allowed:
                 (call.isAdmitted, call.possibleBills) = (true, [call.cost])
-                if within(0...3) == 0 { undo(call) }
+                if within(0...3) == 0 {
+                    undo(call)
+                } else if call.isAutomatic, !call.isInDoubt {
+                    for _ in 0..<within(0...2) { release(call) }
+                }
             }
         }
         if !isSent { undo(call) }
+    }
+
+    private func release(_ call: BilledCall) {
+        cluster.after(within(0...1) == 0 ? 1 : within(1...JournalDriver.second)) { [self] cluster in
+            guard let node = cluster.caller(at: anyNode)?.node else { return }
+            cluster.act(node) { runtime, now in runtime.release([call.idempotencyKey], now: now) }
+        }
     }
 
     private func undo(_ call: BilledCall) {
         cluster.after(within(1...JournalDriver.second / 2)) { [self] cluster in
             guard cluster.time < end else { return }
             call.possibleBills = [0, call.cost]
-            let undoing = { Call(undoing: [$0], key: IdempotencyKey(call.id)!, attempt: Attempt(call.id)!) }
+            let undoing = { Call(undoing: [$0], key: call.idempotencyKey, attempt: Attempt(call.id)!) }
             let isSent: Bool = send(call, undoing) { [self] decided in
                 guard let outcome = decided.joint?.undo else { return undo(call) }
                 // A jump of the wall clocks may have made its row final.
@@ -117,7 +143,7 @@ final class JournalDriver {
         let note = try! CallNote(
             id: Array(call.id.utf8), labels: call.labels.map { (Array($0.key.utf8), Array($0.value.utf8)) })
         let request: PendingRequest = make(JointCall.Permit(bucket: bucket, key: call.key, cost: call.cost))
-            .idempotent(by: IdempotencyKey(call.id)).attempted(as: Attempt(call.id)).noted(note).request
+            .idempotent(by: call.idempotencyKey).attempted(as: Attempt(call.id)).noted(note).request
         let asked = QuotaLedger.Request(cost: call.cost, plan: nil, caller: caller.node!, asked: cluster.time)
         cluster.submit(request, for: asked, by: caller, heard: heard)
         return true

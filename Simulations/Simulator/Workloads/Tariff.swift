@@ -34,6 +34,8 @@ struct Tariff {
     var locksOut = false
     /// Whether callers bring the only window, so that there is no rule.
     var isCallers = false
+    /// Whether holders may borrow its tokens. Most rules let them, since that is where faults can do harm.
+    var lends: Bool = true
 
     static let second: Int64 = 1_000_000_000
     static let day: Int64 = 86_400 * second
@@ -48,6 +50,12 @@ struct Tariff {
     static let planned = Tariff(name: "quota-plans", windows: [daily(60)], plans: [("pro", 160), ("open", nil)])
     static let changing = Tariff(name: "quota-changing", windows: [daily(120)], changedTokens: 40)
     static let plain = Tariff(name: "quota-plain", windows: [Window(tokens: 100, kind: .bucket, length: 30 * day)])
+    static let meter = Tariff(
+        name: "quota-calendar",
+        windows: [
+            Window(tokens: 150, kind: .calendar(.minute), length: 60 * second),
+            Window(tokens: 400, kind: .calendar(.day), length: day),
+        ], lends: false)
 
     /// The windows of the first ones are shorter than a run, and one is shorter than the life of an allowance.
     static let all: [Tariff] = [
@@ -55,12 +63,7 @@ struct Tariff {
         Tariff(name: "quota-aligned", windows: [Window(tokens: 200, kind: .aligned, length: 2 * second), daily(300)]),
         Tariff(name: "quota-after", windows: [Window(tokens: 100, kind: .duration, length: second)], isCallers: true),
         Tariff(name: "quota-each", windows: [Window(tokens: 60, kind: .aligned, length: second)], isCallers: true),
-        Tariff(
-            name: "quota-calendar",
-            windows: [
-                Window(tokens: 150, kind: .calendar(.minute), length: 60 * second),
-                Window(tokens: 400, kind: .calendar(.day), length: day),
-            ]),
+        meter,
         Tariff(name: "quota-rate", windows: [daily(150)], rate: (60, 20)),
         Tariff(name: "quota-lockout", windows: [Window(tokens: 5, kind: .duration, length: second)], locksOut: true),
         daily, ample, planned, changing, plain,
@@ -99,7 +102,8 @@ struct Tariff {
                 try Plan(
                     name: plan.name, quotas: plan.tokens.map { try quotas(tokens: $0) }, isUnlimited: plan.tokens == nil
                 )
-            }, blockFor: locksOut ? Tariff.blockTime : nil)
+            }, blockFor: locksOut ? Tariff.blockTime : nil
+        ).lending(lends)
     }
 
     private func quotas(tokens: Int64?) throws -> [Quota] {

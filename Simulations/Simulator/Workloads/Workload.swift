@@ -45,11 +45,14 @@ package struct Workload: Codable, Equatable, Sendable {
 
         package func rule() throws -> Rule {
             if let encoded { return try RuleTerms.rule(decoding: encoded) }
+            let limit = try Limit(tokens: tokens, per: period, burst: burst)
+            // Loans are where faults can do harm. Probes measure what users get by default.
+            let lends: Bool = BucketTerms(limit).isSlow && !isExact && !name.hasPrefix("probe-")
             return try Rule(
-                name: name, limit: Limit(tokens: tokens, per: period, burst: burst),
+                name: name, limit: limit,
                 onLimit: delay > 0 ? .delay(delay) : .reject, onIsolation: RuleTerms.isolation(onIsolation),
                 exact: isExact
-            ).reserving(percentForCritical: reserveForCritical ?? 0)
+            ).reserving(percentForCritical: reserveForCritical ?? 0).lending(lends)
         }
 
         private static func isolation(_ word: String) -> OnIsolation {

@@ -227,6 +227,11 @@ extension SimulatedCluster {
     package func pause(_ i: Int, for duration: Int64) {
         nodes[i].pausedUntil = max(nodes[i].pausedUntil, time + duration)
         trace.note("pause", at: time, node: i, [("for", .int(duration))])
+        let incarnation: UInt64? = nodes[i].process?.incarnation
+        after(duration) { cluster in
+            guard let process = cluster.nodes[i].process, process.incarnation == incarnation else { return }
+            process.runtime.resume(after: duration, now: cluster.nodes[i].clock(at: cluster.time))
+        }
     }
 
     /// All links work again at their usual speed, and no node is cut off from the log.

@@ -65,6 +65,8 @@ final class BareLog {
         return Call.Answer(decided.decision, joint: decided.joint)
     }
 
+    func release(_ ids: [IdempotencyKey]) { apply(batchOf: [.release(ids)]) }
+
     /// Gives up the turns with these ``Decision/turnNumber``s.
     func abandon(turns: [UInt64]) {
         holder.abandon(turns: turns)

@@ -67,6 +67,7 @@ final class BareRun {
         case .handover(let nodes, _, let call, let node), .crashAfter(let call, let node, let nodes):
             check(call, from: node)
             perform(.crash(nodes))
+        case .release(let ids, _): log.release(ids.map(IdempotencyKey.init(ofScript:)))
         case .wrongClocks: break
         }
     }

@@ -121,6 +121,11 @@ package final class ModelRun {
             startWhenStopped(stopping)
         case .shutDown(let last): shutDown(last: last)
         case .hangUp(let node): hangUp(at: node)
+        case .release(let ids, let node):
+            catchUp()
+            cluster.act(node) { runtime, now in runtime.release(ids.map(IdempotencyKey.init(ofScript:)), now: now) }
+            // A node holds them for some seconds, and a wait would skip those.
+            cluster.run(for: 8 * ModelRun.second)
         case .crash(let nodes):
             catchUp()
             crash(nodes)

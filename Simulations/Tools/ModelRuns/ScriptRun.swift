@@ -22,6 +22,13 @@ struct Rejection: Error {
     var status: Model.Answer.Status
 }
 
+extension IdempotencyKey {
+    init(ofScript id: String) {
+        let key: IdempotencyKey = IdempotencyKey(id)!
+        self = id.hasPrefix(ScriptStep.automaticPrefix) ? key.automatic : key
+    }
+}
+
 extension ScriptRun {
     /// Nil if the call is about tokens.
     func answer(toOperator call: Model.Call, at node: Int) -> Model.Answer? {
@@ -94,7 +101,8 @@ extension ScriptRun {
             let permits = try undone.permits.map { one throws(Rejection) in
                 try self.permit(one, .normal, isForRepeats: true, in: directory)
             }
-            return Call(undoing: permits, key: IdempotencyKey(id)!, attempt: Attempt(attempt)!).noted(call.note)
+            return Call(undoing: permits, key: IdempotencyKey(ofScript: id), attempt: Attempt(attempt)!).noted(
+                call.note)
         case .charge(let asked):
             let permits = try asked.map { one throws(Rejection) in
                 let look = try permit(Model.Permit(one.rule, one.key, cost: 0, plan: one.plan), .critical)
@@ -119,7 +127,7 @@ extension ScriptRun {
                 guard let recalling = try? request(for: plain, in: directory, isForRepeats: true) else { throw error }
                 first = recalling
             }
-            return first.idempotent(by: IdempotencyKey(id)).attempted(as: attempt.flatMap(Attempt.init))
+            return first.idempotent(by: IdempotencyKey(ofScript: id)).attempted(as: attempt.flatMap(Attempt.init))
                 .noted(plain.permits.isEmpty ? nil : call.note)
         case .put, .delete, .key, .usage, .pastUsage, .notices, .journal:
             preconditionFailure("\(call) asks for no tokens")

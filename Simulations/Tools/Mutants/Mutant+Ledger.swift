@@ -6,7 +6,7 @@ extension Mutant {
     private static let notifier: String = "Sources/Core/Judge/Windows/Notifier.swift"
 
     /// Bugs in undo, progress, the notices of refusals and the journal (docs/internals/model.md).
-    static let ledger: [Mutant] = undos + laterNotices + lines
+    static let ledger: [Mutant] = undos + releases + laterNotices + lines
 
     private static let undos: [Mutant] = [
         Mutant(
@@ -32,6 +32,27 @@ extension Mutant {
                 "reserved.billedAtExpiry", becomes: "ActualCosts.each(reserved.parts.map(\\.cost))",
                 within: "actual: reserved.billedAtExpiry",
                 in: returnStep)),
+    ]
+
+    private static let releases: [Mutant] = [
+        Mutant(
+            "model.release-forgets-other-ids",
+            "A release also forgets the calls whose ids were not released.",
+            .statements("ids.removeAll(withHigh: highs[i])", become: "ids = RememberedCalls()", in: callMemory)),
+        Mutant(
+            "model.automatic-repeat-counts",
+            "The repeat of a call with an automatic id counts again on the short way.",
+            .expression("!ids.hasAny(withHigh: id.high, at: clock)", becomes: "true", in: callMemory)),
+        Mutant(
+            "quotas.release-overtakes-a-copy",
+            "A node releases an id while a proxy's copy of its call can still reach the log.",
+            .expression(
+                "room / Self.partOfRoom", becomes: "0", in: "Sources/Cluster/NodeRuntime/Accounts/HeldReleases.swift")),
+        Mutant(
+            "quotas.meter-lends",
+            "A busy key borrows tokens under a meter.",
+            .remove(
+                "guard !policy.isMeter else { return false }", in: "Sources/Core/Accounts/AccountTable+Reading.swift")),
     ]
 
     private static let laterNotices: [Mutant] = [

@@ -6,9 +6,10 @@ struct CallIdentity {
     let key: IdempotencyKey
     let note: CallNote
 
-    /// Without a text, it makes a random one. Throws if the text or the labels are invalid.
+    /// Without a text, it draws an automatic id. Throws if the text or the labels are invalid.
     init(_ text: String? = nil, labels: [String: String] = [:]) throws(MillraceClientError) {
-        let text: String = text ?? String(UInt128.random(in: 0 ... .max), radix: 32)
+        let isAutomatic: Bool = text == nil
+        let text: String = text ?? CallIdentity.randomText()
         self.text = text
         // The key and the note drop one pair of quotes, and the text's own quotes must count.
         let quoted: String = "\"\(text)\""
@@ -17,8 +18,22 @@ struct CallIdentity {
                 .invalidKey, "an idempotency key must have 1 to \(IdempotencyKey.maximumBytes) bytes: use a UUID")
         }
         let pairs: [CallNote.Label] = labels.sorted { $0.key < $1.key }.map { (Array($0.utf8), Array($1.utf8)) }
-        do { (self.key, note) = (key, try CallNote(id: Array(quoted.utf8), labels: pairs)) } catch {
+        do {
+            (self.key, note) = (isAutomatic ? key.automatic : key, try CallNote(id: Array(quoted.utf8), labels: pairs))
+        } catch {
             throw MillraceClientError(.invalidLabels, "\(error)")
+        }
+    }
+
+    private static func randomText() -> String {
+        var bits = UInt128.random(in: 0 ... .max)
+        return String(unsafeUninitializedCapacity: 25) { text in
+            for i in 0..<25 {
+                let digit = UInt8(bits & 31)
+                text[i] = digit < 10 ? UInt8(ascii: "0") + digit : UInt8(ascii: "a") + digit - 10
+                bits >>= 5
+            }
+            return 25
         }
     }
 
@@ -35,7 +50,7 @@ extension Call {
     /// The same for an acquire or a reservation, as a new invocation that can be undone.
     consuming func invoked(under id: CallIdentity?) -> Call {
         guard let id else { return self }
-        return identified(by: id).attempted(as: Attempt(random: .random(in: 1 ... .max)))
+        return identified(by: id).attempted(as: id.key.isAutomatic ? .only : Attempt(random: .random(in: 1 ... .max)))
     }
 }
 

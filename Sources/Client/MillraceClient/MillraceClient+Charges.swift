@@ -84,8 +84,13 @@ extension MillraceClient {
     }
 
     private func submit(charge call: Call, id: CallIdentity?, makesID: Bool) async throws -> Call.Answer {
-        try await once(by: id, makesID: makesID) { id in
+        var attempts: Int = 0
+        return try await once(by: id, makesID: makesID) { id in
             let answer: Call.Answer = try await submit(call.identified(by: id))
+            attempts += 1
+            if attempts == 1, answer.decision.isAllowed, let key = id?.key, key.isAutomatic {
+                path.release(CollectionOfOne(key))
+            }
             guard let cause = answer.decision.cause, cause != .journalFull else { return .answered(answer) }
             return cause == .notUpgraded || cause.isShortage ? .notTaken(answer) : .unknown(answer)
         }

@@ -39,7 +39,7 @@ extension MillraceClient {
     /// ```
     ///
     /// All permits have the same priority, and there may be ``maximumPermits`` of them. Throws as
-    /// ``tryAcquire(_:key:cost:priority:)`` does. If the task is cancelled, the tokens may have been spent.
+    /// ``tryAcquire(_:key:cost:priority:)`` does.
     public func acquireAll(_ permits: [Permit], priority: Priority = .normal) async throws -> Decision {
         try await acquireAll(permits, priority: priority, details: false, id: nil)
     }
@@ -54,10 +54,10 @@ extension MillraceClient {
         -> Decision
     {
         let wanted: [JointCall.Permit] = try await resolve(permits, priority: priority, id: id)
-        let call: Call = Call(taking: wanted, describesAll: details).invoked(under: id)
+        let call: Call = try Call(taking: wanted, describesAll: details).invoked(under: id ?? automaticID(for: wanted))
         var answer: Call.Answer = try await submit(call)
         try validate(answer, about: permits, foundAs: wanted)
-        let undo = Undo(of: call.request, by: self)
+        let undo = Undo(of: call.request, told: answer.decision, by: self)
         answer.decision = try await waitForTurn(answer.decision, or: undo)
         return Decision(answer, about: permits, undo: undo)
     }

@@ -234,7 +234,7 @@ extension MillraceClient {
 
         /// The call that corrects the bill if the cluster answers that the end has come too late to do that.
         private func remedy(for used: [Int]) throws(MillraceClientError) -> Call? {
-            guard used.contains(where: { $0 > 0 }) else { return decision.undoing?.reversal }
+            guard used.contains(where: { $0 > 0 }) else { return decision.undoing?.admitted?.reversal }
             guard reportDelay != nil else { return nil }
             let charged: [JointCall.Permit] = zip(permits, used).compactMap { permit, tokens in
                 let found: (RequestedBucket, DriftBound)? =

@@ -114,7 +114,9 @@ extension MillraceClient {
         }
         let (call, answer): (Call, Call.Answer) = (sent.call, sent.answer)
         try validate(answer, about: permits, foundAs: wanted)
-        let undo = Undo(of: call.request, by: self)
+        let undo = Undo(of: call.request, told: answer.decision, by: self)
+        // Only an undo can cancel it after its expiry.
+        if onExpiry == .all { undo?.admitted?.keep() }
         let decision: Decision =
             isList
             ? Decision(answer, about: permits, undo: undo)

@@ -29,29 +29,32 @@ extension MillraceClient {
 
     /// What takes back one admitted call.
     enum Undo: Sendable {
-        case call(PendingRequest, by: MillraceClient)
+        case call(AdmittedCall)
         case standIn(@Sendable () -> UndoResult)
 
-        /// Nil unless the request is an invocation with an idempotency key.
-        init?(of request: PendingRequest, by client: MillraceClient) {
-            guard request.attempt != nil else { return nil }
-            self = .call(request, by: client)
+        /// Nil unless the request is an invocation with an id, and has passed.
+        init?(of request: PendingRequest, told decision: MillraceLimiterCore.Decision, by client: MillraceClient) {
+            guard request.attempt != nil, decision.isAllowed else { return nil }
+            self = .call(AdmittedCall(request, by: client))
         }
 
-        var reversal: Call? { if case .call(let request, _) = self { request.reversal } else { nil } }
+        var admitted: AdmittedCall? { if case .call(let call) = self { call } else { nil } }
 
         /// Does not wait for the answer.
         func start() {
+            admitted?.keep()
             switch self {
-            case .call(_, let client): client.driver.submit(inBackground: reversal!)
+            case .call(let call): call.client.driver.submit(inBackground: call.reversal)
             case .standIn(let undo): _ = undo()
             }
         }
 
         func run() async throws -> UndoResult {
-            switch self {
+            admitted?.keep()
+            return switch self {
             // A task of its own is not cancelled with the caller's.
-            case .call(_, let client): try await UndoResult(Task { try await client.submit(reversal!.request) }.value)
+            case .call(let call):
+                try await UndoResult(Task { try await call.client.submit(call.reversal.request) }.value)
             case .standIn(let undo): undo()
             }
         }
@@ -59,10 +62,10 @@ extension MillraceClient {
 }
 
 extension MillraceClient.Decision {
-    /// Takes back a call that has an idempotency key, for example because your service has failed it.
+    /// Takes back a call under a meter, or one with an idempotency key, for example because your service has failed it.
     ///
     /// ```swift
-    /// let decision = try await client.tryAcquire("api", key: customer.id, idempotencyKey: job.id)
+    /// let decision = try await client.tryAcquire("api", key: customer.id)
     /// if decision.isAllowed, await !forward(job) { try await decision.undo() }
     /// ```
     ///
@@ -70,13 +73,14 @@ extension MillraceClient.Decision {
     /// The idempotency key is free afterwards. It works for an hour, also in a cancelled task, and a repeat gets the
     /// same answer. A call that was not allowed is ``MillraceClient/UndoResult/unknown``.
     ///
-    /// Throws `cannotUndo` if the call had no idempotency key or no cost, and `notAvailable` if not all nodes are
-    /// upgraded or too many calls are waiting.
+    /// Throws `cannotUndo` if the call had no cost, or was under a guard without an idempotency key. Throws
+    /// `notAvailable` if not all nodes are upgraded or too many calls are waiting.
     @discardableResult
     public func undo() async throws -> MillraceClient.UndoResult {
         guard isAllowed else { return .unknown }
         guard let undoing else {
-            throw MillraceClientError(.cannotUndo, "only a call with a cost and an idempotencyKey can be undone")
+            throw MillraceClientError(
+                .cannotUndo, "only a call with a cost can be undone, and under a guard it needs an idempotencyKey")
         }
         return try await undoing.run()
     }

@@ -10,7 +10,8 @@ import Synchronization
 ///
 /// The client holds *allowances*: parts of each key's limit that it may spend without asking anybody. It renews them in
 /// the background. While a key has one, a decision takes well under a microsecond. Otherwise it takes one round trip to
-/// a node. Whatever happens to this process, to the nodes or to the network, all clients and nodes together never admit
+/// a node. A meter, which is a rule that bills, lends nothing: its calls wait for the cluster, and count exactly once.
+/// Whatever happens to this process, to the nodes or to the network, all clients and nodes together never admit
 /// more than `burst + rate * time`, nor more than a quota in any of its windows.
 ///
 /// ```swift
@@ -109,7 +110,8 @@ public final class MillraceClient: Service {
     /// Decides at once if this process can. Returns nil if only the cluster can decide.
     ///
     /// It can decide requests that an allowance covers, and refuse those that certainly cannot pass yet. For the others
-    /// call ``tryAcquire(_:key:cost:priority:)``. It does not suspend or allocate, and hardly ever waits for a lock.
+    /// call ``tryAcquire(_:key:cost:priority:)``. A meter has no allowances. It does not suspend or allocate, and
+    /// hardly ever waits for a lock.
     ///
     /// ```swift
     /// if let decision = try client.tryAcquireNow("api", key: "user:42") { return decision.isAllowed }
@@ -204,8 +206,10 @@ public final class MillraceClient: Service {
     /// }
     /// ```
     ///
-    /// Throws a ``MillraceClientError`` that says what to do. Throws `CancellationError` if the task is cancelled; the
-    /// tokens may have been spent then.
+    /// Under a meter, the call is billed once if it is allowed, and otherwise not at all.
+    ///
+    /// Throws a ``MillraceClientError`` that says what to do. Throws `CancellationError` if the task is cancelled; a
+    /// guard's tokens may have been spent then.
     public func tryAcquire(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal
     ) async throws -> Decision {
@@ -274,12 +278,12 @@ public final class MillraceClient: Service {
         let permit = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority, id: id)
         // The caller has tried the table already.
         let call = Call(taking: cost, from: permit.bucket, key: permit.key, within: maximumWait)
-        let request: PendingRequest = call.invoked(under: id).request
+        let request: PendingRequest = try call.invoked(under: id ?? automaticID(for: [permit])).request
         if id != nil { try validate(movesBy: request) }
         let decision = try await ask(request).decision
         try validate(repeat: decision, about: permit, of: rule, plan: plan)
         try validate(decision, about: permit, of: rule)
-        let undo = Undo(of: request, by: self)
+        let undo = Undo(of: request, told: decision, by: self)
         return Decision(
             rule: rule, core: maximumWait == nil ? try await waitForTurn(decision, or: undo) : decision, undo: undo)
     }

@@ -9,22 +9,23 @@ public protocol PermitTaking: RateLimiting {
 extension MillraceClient: PermitTaking {
     /// Makes the call that fits: `acquireAll`, `acquire` or `tryAcquire`.
     public func take(_ call: PermitCall) async throws -> Decision {
-        let (id, labels): (String?, [String: String]) = (call.idempotencyKey, call.labels)
-        var needsID: Bool = id != nil || !labels.isEmpty
+        // The client's own id does the same as the middleware's, and is released with the decision.
+        let labels: [String: String] = call.labels
+        var needsID: Bool = call.idempotencyKey != nil || !labels.isEmpty
         if !needsID, call.mayBeUndone { needsID = try await isWorthUndoing(call.permits) }
         guard call.permits.count == 1, let permit = call.permits.first else {
             guard needsID else { return try await acquireAll(call.permits, priority: call.priority) }
-            return try await acquireAll(call.permits, priority: call.priority, idempotencyKey: id, labels: labels)
+            return try await acquireAll(call.permits, priority: call.priority, labels: labels)
         }
         guard needsID else { return try await take(permit, of: call) }
         guard let time = call.maximumWait else {
             return try await tryAcquire(
                 permit.rule, key: permit.key, plan: permit.plan, cost: permit.cost, priority: call.priority,
-                idempotencyKey: id, labels: labels)
+                labels: labels)
         }
         return try await acquire(
             permit.rule, key: permit.key, plan: permit.plan, cost: permit.cost, priority: call.priority, within: time,
-            idempotencyKey: id, labels: labels)
+            labels: labels)
     }
 }
 

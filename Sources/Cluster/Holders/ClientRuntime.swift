@@ -39,6 +39,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var passed: PassedCalls
     /// When the last call was passed.
     private var lastPassedAt = ClockTime(ns: 0)
+    /// When the client last had a node.
+    private var lastNodeAt = ClockTime(ns: 0)
 
     /// How long a client stays with a stopping node to return its allowances, in nanoseconds.
     private static var returningTime: Int64 { 200_000_000 }
@@ -118,7 +120,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             }
             guard let request = try passed.receive(reply, to: number, now: now) else { return }
             holder.makeWay(for: request, store: store, now: now)
-        case .slotRequest, .report, .recorded, .figures, .accountOperations, .keyRequest, .call:
+        case .slotRequest, .report, .recorded, .figures, .accountOperations, .keyRequest, .call, .release:
             throw ClientViolation("a node must not send reports to a client")
         }
     }
@@ -197,10 +199,16 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         guard isConnected || waits, let call = holder.named(request) else {
             return holder.submit(request, sink: sink, now: now)
         }
+        if node == nil, now - lastNodeAt > configuration.isolation, call.isAutomaticAcquire, request.needsCluster {
+            return passed.turnAway(call, for: (request, sink), .isolated, now: now)
+        }
         holder.makeWay(for: request, store: store, now: now)
         passed.add(call, for: (request, sink), ifExpired: remedy, now: now)
         lastPassedAt = now
     }
+
+    /// Takes automatic ids whose decisions the application has dropped.
+    package mutating func release(_ ids: [IdempotencyKey]) { passed.release(ids) }
 
     /// Gives up the turns with these ``Decision/turnNumber``s, since their callers no longer wait.
     package mutating func abandon(turns numbers: [UInt64]) { holder.abandon(turns: numbers) }
@@ -272,6 +280,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         outputs.decided = holder.takeDecided()
         holder.tellWatchers(on: store)
         if node != nil {
+            lastNodeAt = now
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
             outputs.messages += keyRequests.takeUnsent() + passed.takeUnsent()
         }
@@ -313,6 +322,13 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     public var waitingCount: Int { holder.waitingCount + passed.count }
     public var counters: Holder.Counters { holder.counters }
+}
+
+extension PendingRequest {
+    /// Whether one of its rules refuses it while the cluster cannot be reached.
+    fileprivate var needsCluster: Bool {
+        (joint?.permits.map(\.bucket) ?? [bucket]).contains { $0.onIsolation == .deny }
+    }
 }
 
 /// The settings of a client, besides what its node tells it. All times are in nanoseconds.

@@ -189,6 +189,11 @@ public struct Holder: ~Copyable {
         direct.submit(waiting, accounts: &accounts, callers: &callers, keys: &keys, store: store, now: now)
     }
 
+    /// Answers a call without deciding it.
+    package mutating func turnAway(_ request: PendingRequest, sink: Int, _ cause: Decision.Cause, now: ClockTime) {
+        if let waiting = take(call: request, sink: sink, now: now) { callers.turnAway(waiting, cause, now: now) }
+    }
+
     /// Counts a call, and returns its record. If too many requests wait, it answers the call and returns nil.
     @inline(__always)
     private mutating func take(call request: PendingRequest, sink: Int, now: ClockTime) -> WaitingRequest? {

@@ -181,13 +181,17 @@ struct HotKeys {
 
     /// The virtual time that a key will be asked for in the next tenth of a second. Nil if the key is quiet, or if the
     /// time is less than two tokens, which are too few for an allowance.
-    mutating func expectedSpending(of id: BucketID, _ terms: BucketTerms, as role: Holder.Role, now: ClockTime)
+    mutating func expectedSpending(
+        of id: BucketID, _ terms: BucketTerms, as role: Holder.Role, in directory: RuleDirectory?, now: ClockTime
+    )
         -> Double?
     {
         let figures = update(id) { entry in
             entry.refresh(now: now)
             // A turn cannot come earlier when borrowed tokens return. So a key whose callers wait borrows little.
-            let spending: Double = entry.bucket.maximumWait > Loans.returningTime ? 0 : entry.traffic.spending
+            let borrowsLittle: Bool =
+                entry.bucket.maximumWait > Loans.returningTime || directory?.keepsTokens(of: entry.bucket) == true
+            let spending: Double = borrowsLittle ? 0 : entry.traffic.spending
             return (entry.demand.isBusy ? Double(entry.demand.level) : 0, spending)
         }
         guard let (demand, spending) = figures else { return nil }

@@ -64,6 +64,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         leadership.tick(replica.ticks, misses: holder.counters.requests)
     }
 
+    /// Says how many nanoseconds have passed since the last tick or request. Call it before the next ones.
+    package mutating func resume(after pause: Int64, now: ClockTime) { intake.resume(after: pause, now: now) }
+
     /// Says what this machine's wall clock shows at `now`, in nanoseconds since 1970. Call it with each tick.
     public mutating func setWallClock(_ wall: Int64, now: ClockTime) { replica.setWallClock(wall, now: now) }
 
@@ -156,6 +159,11 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Gives up the turns of callers that have disconnected.
     package mutating func abandon(turns numbers: [UInt64]) { holder.abandon(turns: numbers) }
 
+    /// Takes automatic ids whose calls nobody will repeat or undo.
+    package mutating func release(_ ids: [IdempotencyKey], now: ClockTime) {
+        accounts.release(ids, in: replica, now: now)
+    }
+
     /// Takes a caller's request for a slot, or about one. Its answer will have the same number.
     ///
     /// `spare` is a new random id, under which the node may keep a slot. Without it, the caller neither leaves a slot
@@ -203,6 +211,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
                 call, number: number, from: client, directory: holder.directory,
                 incarnation: replica.configuration.incarnation, into: &outputs)
             if let request { submit(clientCall: request, now: now) }
+        case .release(let ids): release(ids, now: now)
         case .report(let report):
             clients.receive(
                 report, from: client, holder: &holder, state: replica.state, store: store, into: &outputs, now: now)
@@ -701,7 +710,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             for (caller, outcome) in accounts.expire(now: now) { deliver(outcome, to: caller, now: now) }
         }
         if isTick {
-            for operation in accounts.tick(replica, owner: &owner) { submit(operation, for: .nobody, now: now) }
+            for operation in accounts.tick(replica, owner: &owner, now: now) {
+                submit(operation, for: .nobody, now: now)
+            }
         }
         // Plain commands come after the allowances that return for them, and before the holder borrows again.
         var hasReturned: Bool = false

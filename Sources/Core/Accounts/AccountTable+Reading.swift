@@ -120,6 +120,16 @@ extension AccountTable {
     /// Whether the log's format can end a reservation without remembering the id of its commit.
     var endsWithoutIDs: Bool { !semantics.lacksRows }
 
+    /// Whether the log's format has automatic ids, and their release.
+    package var hasAutomaticIDs: Bool { !semantics.keepsIDsAlike }
+
+    /// Whether a holder may borrow with this request. It may not under a meter, or under a slow rate.
+    func lends(to request: borrowing AccountRequest, drift: DriftBound) -> Bool {
+        guard case .rule(let rule, _) = request.limits, let policy = books.rules.policies[rule] else { return true }
+        guard !policy.isMeter else { return false }
+        return !policy.hasSlowRates || ruling(on: copy request, drift: drift).answer.rate?.terms.isSlow != true
+    }
+
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.
     package func mayInherit(_ rule: UInt64) -> Bool { homes[rule]?.mayInherit(at: clock) ?? true }
 

@@ -163,7 +163,8 @@ package struct AccountTable: ~Copyable {
         -> AccountOutcome?
     {
         if let followed = precedents.follow(request, as: identity, books, calls, at: books.now.clock) {
-            admit(request, by: followed, drift: drift)
+            assert(isRight(followed, about: request, drift: drift), "a wrong precedent")
+            admit(request, by: followed)
             return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
         }
         guard let increment = Increment(for: request, books, plain, at: books.now.clock) else { return nil }
@@ -184,21 +185,22 @@ package struct AccountTable: ~Copyable {
             else { return nil }
             found.append(followed)
         }
-        call.permits.span.forEachInPlace { admit($1, by: found[$0], drift: drift) }
+        assert(zip(found, call.permits).allSatisfy { isRight($0, about: $1, drift: drift) }, "a wrong precedent")
+        call.permits.span.forEachInPlace { admit($1, by: found[$0]) }
         guard isAnswered else { return .unheard }
         let answers: [AccountAnswer] = found.indices.map { found[$0].answer(to: call.permits[$0], at: books.now.clock) }
         return .call(LoggedCall.Outcome(permits: answers, reservation: nil))
     }
 
+    /// Whether the judge would give the same answer.
+    private func isRight(_ followed: Precedents.Followed, about request: borrowing AccountRequest, drift: DriftBound)
+        -> Bool
+    {
+        followed.answer(to: request, at: clock) == ruling(on: copy request, drift: drift).answer
+    }
+
     @inline(__always)
-    private mutating func admit(
-        _ request: borrowing AccountRequest, by followed: borrowing Precedents.Followed, drift: DriftBound
-    ) {
-        // An earlier permit of the same call may have filled the outbox.
-        assert(
-            books.journal.room != .forAll
-                || followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer,
-            "a wrong precedent")
+    private mutating func admit(_ request: borrowing AccountRequest, by followed: borrowing Precedents.Followed) {
         books.checking(request.account, rule: request.limits.rule) { followed.admit(request, &$0, &calls) }
     }
 
@@ -291,6 +293,7 @@ package struct AccountTable: ~Copyable {
                 account.block = Block(lockOutFor: time, rule: rule, at: now)
                 Bookkeeper(at: now).name(&account, as: Customer(key: key.map { KeyBytes($0) }))
             }
+        case .release(let ids): calls.release(ids, at: books.now)
         case .forgetIDs(let second): calls.ids.forget(before: second, at: books.now.clock)
         case .forgetNotices(let number): books.notices.drop(through: number)
         case .forgetWindows(let time):

@@ -108,6 +108,9 @@ package struct Semantics: Equatable, Sendable {
     /// can be replayed.
     package var lacksReaders: Bool = false
 
+    /// No id is automatic, and all last an hour by default.
+    package var keepsIDsAlike: Bool = false
+
     // MARK: Bytes
 
     /// Operations and snapshots lack calls, reservations, ids, names and terms.

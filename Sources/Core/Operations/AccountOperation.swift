@@ -19,6 +19,8 @@ public enum AccountOperation: Hashable, Sendable {
     case changeJournal(JournalChange)
     /// Undoes a call that waits for its turn, once none of its callers does.
     indirect case giveUp(GivenUpTurn)
+    /// Forgets the calls with these automatic ids, which nobody will repeat or undo.
+    case release([IdempotencyKey])
     /// Lets the ids of requests before this second of steady time go, because memory is short.
     case forgetIDs(before: UInt32)
     /// Lets the kept windows that have ended up to this time go, because memory is short.
@@ -59,6 +61,9 @@ public enum AccountOperation: Hashable, Sendable {
     /// The maximum number of ``records`` in a log entry or a message.
     public static let maximumPerBatch: Int = 4_096
 
+    /// The maximum number of ids in a release.
+    package static let maximumReleased: Int = 4_096
+
     /// The account whose later requests must not overtake it; nil also for a call, whose permits have one each.
     package var account: BucketID? {
         switch self {
@@ -68,7 +73,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .giveUp(let turn): turn.account
         case .undo(let undo): undo.keys[0].account
         case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .progress, .acknowledge, .changeJournal:
+            .forgetNotices, .progress, .acknowledge, .changeJournal, .release:
             nil
         }
     }
@@ -82,7 +87,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
         case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .giveUp, .progress, .undo, .acknowledge, .changeJournal:
+            .forgetNotices, .giveUp, .progress, .undo, .acknowledge, .changeJournal, .release:
             return nil
         }
         return switch limits {

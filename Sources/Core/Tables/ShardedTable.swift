@@ -34,6 +34,12 @@ package struct ShardedTable<Value: Sendable>: Sendable {
         count > 0 && shards.span.inPlace(at: id.shard) { $0.contains(id) }
     }
 
+    /// See ``PagedTable/first(withHigh:where:)``.
+    @inlinable package func first(withHigh high: UInt64, where matches: (Value) -> Bool = { _ in true }) -> BucketID? {
+        guard count > 0 else { return nil }
+        return shards.span.inPlace(at: BucketID(high: high, low: 0).shard) { $0.first(withHigh: high, where: matches) }
+    }
+
     /// Makes a later look-up faster.
     @inlinable package func prefetch(_ id: BucketID, _ step: LookUpStep = .page) {
         if count > 4_096 { shards.span.inPlace(at: id.shard) { $0.prefetch(id, step) } }

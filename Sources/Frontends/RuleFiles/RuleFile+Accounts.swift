@@ -16,7 +16,8 @@ extension RuleFile {
         if !rule.shares.isEmpty { fields.append(("notifyAt", "[\(rule.shares.map(quoted).joined(separator: ","))]")) }
         if !rule.levels.isEmpty { fields.append(("notifyAtCredits", "[\(rule.levels.joined(separator: ","))]")) }
         if let period = rule.bookkeeping.journal { fields.append(("journal", quoted(QuotaText.render(period)))) }
-        if let life = rule.unusualLifeOfIds { fields.append(("rememberIdsFor", quoted(life))) }
+        if let life = rule.rememberIdsFor { fields.append(("rememberIdsFor", quoted(DurationText.render(life)))) }
+        if rule.lends { fields.append(("lend", "true")) }
         if rule.countedBy != .either { fields.append(("countedBy", quoted(rule.countedBy.name))) }
         return fields
     }
@@ -66,7 +67,8 @@ extension RuleFile {
         if !rule.shares.isEmpty { text += "    notifyAt: [\(rule.shares.joined(separator: ", "))]\n" }
         if !rule.levels.isEmpty { text += "    notifyAtCredits: [\(rule.levels.joined(separator: ", "))]\n" }
         if let period = rule.bookkeeping.journal { text += "    journal: \(QuotaText.render(period))\n" }
-        if let life = rule.unusualLifeOfIds { text += "    rememberIdsFor: \(life)\n" }
+        if let life = rule.rememberIdsFor { text += "    rememberIdsFor: \(DurationText.render(life))\n" }
+        if rule.lends { text += "    lend: true\n" }
         if rule.countedBy != .either { text += "    countedBy: \(rule.countedBy.name)\n" }
     }
 
@@ -113,10 +115,6 @@ extension Rule {
     fileprivate var shares: [String] { bookkeeping.notifyAt.map { "\($0)%" } }
 
     fileprivate var levels: [String] { bookkeeping.notifyAtCredits.map(String.init) }
-
-    fileprivate var unusualLifeOfIds: String? {
-        rememberIdsFor == IdempotencyKey.defaultLife ? nil : DurationText.render(rememberIdsFor)
-    }
 
     /// Whether its text needs the field `quota`. An empty list says that only the plans have limits.
     var showsQuotas: Bool { !quotas.isEmpty || !limitsRate && concurrency == nil }

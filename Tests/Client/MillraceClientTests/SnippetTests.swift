@@ -221,7 +221,7 @@ private func customers(_ client: MillraceClient, user: String) async throws {
 private struct Chunk { var tokensSoFar: Int }
 
 private func undoing(_ client: MillraceClient, customer: User, job: User, forward: (User) async -> Bool) async throws {
-    let decision = try await client.tryAcquire("api", key: customer.id, idempotencyKey: job.id)
+    let decision = try await client.tryAcquire("api", key: customer.id)
     if decision.isAllowed, await !forward(job) { try await decision.undo() }
 }
 

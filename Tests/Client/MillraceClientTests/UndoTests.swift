@@ -41,7 +41,7 @@ import Testing
             }
             #expect(try await cancelled.value == .undone)
             #expect(try await [used(by: client), used("t", by: client)] == [0, 0])
-            #expect(await code { try await client.tryAcquire("api", key: "k").undo() } == .cannotUndo)
+            #expect(await code { try await client.peek("api", key: "k").undo() } == .cannotUndo)
         }
     }
 

@@ -54,7 +54,7 @@ struct CustomerTests {
     }
 
     @Test func theLoanOfADeadNodeBringsItsNoticeAtAllNodes() throws {
-        let script = Script([try shop(notifyAt: [1])])
+        let script = Script([try shop(notifyAt: [1]).lending()])
         let node: Int = script.cluster.living.first { $0 != script.cluster.leader }!
         var spent: Int = 0
         while spent < 99, script.cluster.nodes[node].process!.runtime.replica.state.accounts.awaitsLoans == false {

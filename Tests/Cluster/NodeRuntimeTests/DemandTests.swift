@@ -82,7 +82,8 @@ import Testing
     /// Many small allowances would not fit into a holder's table. So it must ask for larger ones, and only if there is
     /// room.
     @Test func noAllowanceIsLostForWantOfRoom() throws {
-        let cluster = cluster(seed: 12, [try Rule(name: "r", limit: limit(1_000, per: 86_400 * second, burst: 1_000))])
+        let cluster = cluster(
+            seed: 12, [try Rule(name: "r", limit: limit(1_000, per: 86_400 * second, burst: 1_000)).lending()])
         for i in 0..<3 { cluster.load(i, rule: "r", key: "k", perSecond: 100, until: cluster.time + 5 * second) }
         cluster.run(for: 6 * second)
         for i in 0..<3 {

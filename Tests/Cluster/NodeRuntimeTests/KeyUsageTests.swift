@@ -94,7 +94,7 @@ struct KeyUsageTests {
     }
 
     @Test(arguments: [100, 4_000] as [Int64]) func whatWasOnlyLentComesBackAtTheNewRate(tokens: Int64) throws {
-        let cluster = cluster(seed: 11, [try rule("r", 3_000, per: day)])
+        let cluster = cluster(seed: 11, [try rule("r", 3_000, per: day).lending()])
         for i in 0..<900 { #expect(cluster.decide(i % 3, rule: "r", key: "k")?.isAllowed == true) }
         #expect(try #require(cluster.remaining("k")) < 2_100)
         cluster.change(0, [.put(try rule("r", tokens, per: day))])

@@ -35,7 +35,7 @@ struct SecondPromiseTests {
 
     @Test(.slow, arguments: [false, true])
     func aCrashCostsABusyKeyAtMostTwoSecondsOfItsSpending(isExact: Bool) throws {
-        let cluster = cluster(seed: 3, [try rule("r", 10_000, per: month, exact: isExact)])
+        let cluster = cluster(seed: 3, [try rule("r", 10_000, per: month).lending(!isExact)])
         let owner = cluster.owner(rule: "r", key: "k")
         for i in 0..<3 { cluster.load(i, rule: "r", key: "k", perSecond: 100, until: cluster.time + 2 * second) }
         cluster.run(for: 2 * second + 20 * millisecond)
@@ -47,7 +47,7 @@ struct SecondPromiseTests {
     }
 
     @Test func aKeyThatHasGoneQuietLosesNothing() throws {
-        let cluster = cluster(seed: 4, [try rule("r", 10_000, per: month)])
+        let cluster = cluster(seed: 4, [try rule("r", 10_000, per: month).lending()])
         let client = cluster.addClient()
         cluster.run(for: second / 5)
         for i in 0..<3 { cluster.load(i, rule: "r", key: "k", perSecond: 150, until: cluster.time + second) }
@@ -147,7 +147,7 @@ struct SecondPromiseTests {
     }
 
     @Test func aKeyThatIsUsedForSeveralPermitsLosesNothingInAHandover() throws {
-        let cluster = cluster(seed: 12, [try rule("r", 100_000, per: month)])
+        let cluster = cluster(seed: 12, [try rule("r", 100_000, per: month).lending()])
         for step in 0..<900 {
             cluster.gather(node: step % 3, [(rule: "r", key: "k", cost: 1)], .spend)
             cluster.run(for: millisecond)

@@ -262,7 +262,7 @@ import Testing
     @Test("A large limit gets back what nodes have spent from allowances", arguments: [[0], [1], [0, 1, 2]])
     func givingBackWhatWasLent(nodes: [Int]) throws {
         let cluster = try cluster(seed: 19)
-        let large = try limit(20_000, per: 1_000_000 * second, burst: 20_000)
+        let large = try limit(20_000, per: 100_000 * second, burst: 20_000)
         let known = try (0..<3).map { try #require(cluster.known($0, limit: large, key: "k")) }
         cluster.keepsDecisions = true
         var inPlace = 0

@@ -63,13 +63,14 @@ struct KeyRecordOwnerTests {
             }
         }
 
-        func ask(_ count: UInt32) {
+        func ask(_ count: UInt32, purpose: Purpose = .take) {
             number += 1
             var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
             item.key = key
             item.waiting = [
                 WaitingGroup(firstTicket: number << 16, count: count, time: 100 * second, maximumWait: 0)
             ]
+            item.waiting[0].purpose = purpose
             let report = Report(conversation: 1, number: number, verdictsSeen: seen, items: [item])
             let answer = owner.receive(report, from: NodeID(2), state: state, now: now)!
             self.count(answer.verdicts)
@@ -113,6 +114,13 @@ struct KeyRecordOwnerTests {
             for _ in 0..<3 { commit(proposals()) }
         }
 
+        /// Leaves 120 tokens used, and a bound above them.
+        func spendAndReturn() {
+            spend(121)
+            ask(1, purpose: .giveBack)
+            admitted = 120
+        }
+
         /// The proposals that have bounds, in the next three seconds. It stops at the first.
         func nextBounds() -> [Command] {
             for _ in 0..<60 {
@@ -128,8 +136,7 @@ struct KeyRecordOwnerTests {
 
     @Test func aBoundIsNotUsedWhileItsLoweringIsOnItsWay() throws {
         let bench = try Bench()
-        for _ in 0..<3 { bench.spend(40) }
-        bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
+        bench.spendAndReturn()
         #expect(bench.admitted == 120 && bench.covered > 120)
         let lowering = bench.nextBounds()
         bench.ask(1)
@@ -146,8 +153,7 @@ struct KeyRecordOwnerTests {
 
     @Test func aLostBatchIsRepeatedAsSoonAsTheNextOneIsApplied() throws {
         let bench = try Bench()
-        for _ in 0..<3 { bench.spend(40) }
-        bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
+        bench.spendAndReturn()
         #expect(!bench.nextBounds().isEmpty)
         bench.ask(1)
         bench.commit(bench.proposals(after: 10))

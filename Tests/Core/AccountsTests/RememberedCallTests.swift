@@ -6,10 +6,12 @@ import Testing
 @testable import MillraceJudge
 
 struct RememberedCallTests {
-    @Test func anIdOutlivesItsWindowAndASnapshotButNotItsHour() throws {
+    @Test(arguments: [(14, 1), (15, 24)] as [(Int, Int64)])
+    func anIdOutlivesItsWindowAndASnapshotButNotItsHours(format: Int, hours: Int64) throws {
         var ledger = Ledger(rule(quota(5, .calendar(.minute))))
+        ledger.use(format: format)
         ledger.take(5, id: "a")
-        ledger.wait(hour - second)
+        ledger.wait(hours * hour - second)
         try ledger.restart()
         var answers = [ledger.take(5, id: #""a""#), ledger.take(4, id: "a"), ledger.take(5, key: "other", id: "a")]
         ledger.wait(3 * second)
@@ -85,7 +87,7 @@ struct RememberedCallTests {
     }
 
     /// Times are in seconds, and the turn comes at 60.
-    @Test(arguments: [(nil, 600, 0), (30, 600, 3), (90, 600, 3), (nil, 3_700, 3)] as [(Int64?, Int64, Int64)])
+    @Test(arguments: [(nil, 600, 0), (30, 600, 3), (90, 600, 3), (nil, 86_500, 3)] as [(Int64?, Int64, Int64)])
     func aPastTurnIsGivenUpOnlyIfNoRepeatCanHaveHadIt(repeatedAt: Int64?, givenUpAt: Int64, used: Int64) throws {
         var ledger = Ledger(rule(quota(5)))
         let first = wait(in: &ledger).first

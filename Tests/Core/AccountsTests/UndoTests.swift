@@ -37,7 +37,7 @@ struct UndoTests {
 
     @Test func aReplayIsForgottenWithItsCall() {
         log.acquire()
-        log.wait(hour / 2)
+        log.wait(23 * hour + hour / 2)
         log.acquire(other)
         log.wait(hour / 2 + 5 * second)
         log.acquire(Invoked(attempt: 3))

@@ -26,7 +26,7 @@ import Testing
             problems(rule(Self.rate, "brust: 5")) == [
                 "f:4:5: rule 'a': unknown field 'brust': did you mean 'burst'?; allowed: name, rate, burst, onLimit, "
                     + "onIsolation, exact, shadow, reserveForCritical, overrides, concurrency, lease, weights, tries, key"
-                    + ", quota, overage, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows"
+                    + ", quota, overage, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, lend, keepWindows"
                     + ", usageBy, notifyAt, notifyAtCredits, journal"
             ])
         #expect(
@@ -174,7 +174,7 @@ import Testing
                 "f:1:9: rules[0]: found 'x'; expected a mapping with name, rate, burst, onLimit, onIsolation, exact, shadow, "
                     + "reserveForCritical, "
                     + "overrides, concurrency, lease, weights, tries, key"
-                    + ", quota, overage, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows"
+                    + ", quota, overage, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, lend, keepWindows"
                     + ", usageBy, notifyAt, notifyAtCredits, journal"
             ])
         #expect(

@@ -35,7 +35,7 @@ private let second: Int64 = 1_000_000_000
             "quota: [{tokens: 5, per: 1h, sliding: true}, {tokens: 9, per: day, countsRefused: true}]",
             "would also fill its sliding quota"
         ),
-        ("quota: 5/day, rememberIdsFor: 1m", "5m"),
+        ("quota: 5/day, rememberIdsFor: 1m", "5m"), ("quota: 5/day, lend: true, exact: true", "omit one"),
         ("quota: 5/day, overage: -1", "f:1:42: rule 'a': field 'overage': found"),
         ("quota: 5/day, overage: unlimted", "did you mean 'unlimited'?"),
         ("quota: 5/day, overage: 2000000000000000000", "from 0 to"),

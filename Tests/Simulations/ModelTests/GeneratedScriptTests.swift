@@ -86,13 +86,21 @@ struct GeneratedScriptTests {
     @Test func theGeneratorDrawsEveryFieldOfARule() throws {
         var generator = ScriptGenerator(seed: 1)
         let rules = try (0..<200).flatMap { try RuleFile.parse(generator.rule("r\($0)").file, file: "rules.yaml") }
+        // Whole scripts lend, or do not.
+        let lending = try (0..<4).flatMap { _ in generator.script(steps: 0) }.flatMap { step in
+            if case .call(.put(let rule), _, _) = step {
+                try RuleFile.parse(rule.file, file: "rules.yaml")
+            } else {
+                [Rule]()
+            }
+        }
         func constantFields<Value>(of values: [Value]) -> [String] {
             let fields = values.map { Array(Mirror(reflecting: $0).children) }
             return fields[0].indices.filter { i in fields.allSatisfy { "\($0[i].value)" == "\(fields[0][i].value)" } }
                 .map { fields[0][$0].label! }
         }
         // A trial gets the requests of another rule, and answers nobody. The model has no fingerprints.
-        #expect(constantFields(of: rules) == ["tries", "hasSecretKeys"])
+        #expect(constantFields(of: rules + lending) == ["tries", "hasSecretKeys"])
         #expect(constantFields(of: rules.flatMap(\.plans)) == [])
         #expect(constantFields(of: rules.flatMap(\.quotas)) == [])
     }

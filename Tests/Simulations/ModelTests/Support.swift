@@ -31,9 +31,10 @@ extension Model.Rule {
 
 /// Calls about the key `k` of the rule `r`.
 extension ModelRun {
+    /// The rules lend their tokens, since a loan only makes a call harder to judge.
     convenience init(_ rules: Model.Rule..., start: Int64 = february20) {
         self.init(seed: 1, start: start)
-        for rule in rules { call(.put(rule)) }
+        for rule in rules { call(.put(rule.lending)) }
     }
 
     @discardableResult

@@ -34,6 +34,7 @@ final class ClientDriver: @unchecked Sendable {
     private let configuration: MillraceClient.Configuration
     private let path: SharedAllowances
     private let lookup: RuleLookup
+    private var undoableTurns = UndoableTurns()
     let waiters = Waiters<Call.Answer>()
     let slotWaiters = Waiters<SlotAnswer>()
     let keyWaiters: Waiters<KeyAnswer> = Waiters()
@@ -133,6 +134,8 @@ final class ClientDriver: @unchecked Sendable {
         let now = SystemClock.now()
         emptySlotCache(now: now)
         runtime.endTurns(after: path.endTurns(after: 0))
+        undoGivenUpTurns()
+        runtime.release(path.takeReleasedIDs())
         runtime.leave(now: now)
         sendRecorded(now)
         sendFigures(now)
@@ -273,6 +276,7 @@ final class ClientDriver: @unchecked Sendable {
             emptySlotCache(now: now)
         }
         for slot in slotCache.withLock({ $0.takeOverdue(now: now) }) { runtime.giveBack(slot, now: now) }
+        runtime.release(path.takeReleasedIDs())
         runtime.tick(now: now)
         if now - recordedAt >= Self.recordingPause { sendRecorded(now) }
         if now >= figuresDue { sendFigures(now) }
@@ -369,14 +373,18 @@ final class ClientDriver: @unchecked Sendable {
     private func answer(_ decided: Holder.Decided, now: ClockTime) {
         metrics.count(decided.decision)
         figures.add(delay: now - decided.arrived)
-        let isHeard: Bool = waiters.answer(decided.number, Call.Answer(decided.decision, joint: decided.joint))
+        let request: PendingRequest? = reversible.removeValue(forKey: decided.number)
+        var decision: Decision = decided.decision
+        if let request { undoableTurns.note(&decision, about: request, now: now) }
+        if left != nil { undoGivenUpTurns() }
+        guard !waiters.answer(decided.number, Call.Answer(decision, joint: decided.joint)) else { return }
         // A cancelled caller no longer waits. Only turns, reservations and calls with an id can go back.
-        if !isHeard { abandon(turn: decided.decision.turnNumber) }
-        if let request = reversible.removeValue(forKey: decided.number), !isHeard, decided.decision.isAllowed,
-            let reversal = request.reversal
-        {
-            submit(inBackground: reversal)
-        }
+        abandon(turn: decided.decision.turnNumber)
+        if decision.isAllowed, let reversal = request?.reversal { submit(inBackground: reversal) }
+    }
+
+    private func undoGivenUpTurns() {
+        for undo in undoableTurns.takeUndos(givenUpOn: path) { submit(inBackground: undo) }
     }
 
     private func send(_ message: ClientMessage) { link?.send(ClientCodec.encode(message)) }

@@ -340,6 +340,9 @@ extension ByteReader {
 
 extension RuleChange {
     fileprivate var needsRows: Bool {
-        if case .put(let rule) = self { rule.hasOverage || rule.hasSecretKeys } else { false }
+        guard case .put(let rule) = self else { return false }
+        // An hour was the default, which had no bytes.
+        return rule.hasOverage || rule.hasSecretKeys || rule.lends
+            || rule.rememberIdsFor == IdempotencyKey.lifeOfAutomatic
     }
 }

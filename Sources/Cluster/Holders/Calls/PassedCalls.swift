@@ -1,4 +1,5 @@
 import MillraceLimiterCore
+import MillraceOperations
 
 /// The calls that an embedded client passes to its node whole, until the node has replied.
 ///
@@ -48,6 +49,9 @@ struct PassedCalls {
     private var lastEnds: [BucketID: UInt64] = [:]
     /// For each reservation, the number of its pending progress.
     private var lastProgress: [UInt64: UInt64] = [:]
+    /// The automatic ids of admitted calls that have an attempt without a reply, which may yet reach the log.
+    private var doubtfulIDs: Set<IdempotencyKey> = []
+    private var releasedIDs: [IdempotencyKey] = []
     private var followerCount: Int = 0
     private var lastNumber: UInt64 = 0
     /// How long a caller waits, in nanoseconds.
@@ -105,12 +109,27 @@ struct PassedCalls {
         return true
     }
 
+    /// Answers a call that is not sent.
+    mutating func turnAway(_ call: NamedCall, for caller: Submitted, _ cause: Decision.Cause, now: ClockTime) {
+        var refused = Pending(call: call, since: now, caller: caller)
+        fail(&refused, cause, now: now)
+    }
+
+    /// Lets the cluster forget these automatic ids, unless they must keep an earlier attempt out.
+    mutating func release(_ ids: [IdempotencyKey]) {
+        for id in ids where doubtfulIDs.remove(id) == nil && releasedIDs.count < PassedCalls.maximumCount {
+            releasedIDs.append(id)
+        }
+    }
+
     /// The messages for the node.
     mutating func takeUnsent() -> [ClientMessage] {
-        guard !unsent.isEmpty else { return [] }
-        defer { unsent = [] }
+        guard !unsent.isEmpty || !releasedIDs.isEmpty else { return [] }
+        defer { (unsent, releasedIDs) = ([], []) }
         sent.formUnion(unsent)
+        let size: Int = AccountOperation.maximumReleased
         return unsent.sorted().map { .call(number: $0, pending[$0]!.call) }
+            + stride(from: 0, to: releasedIDs.count, by: size).map { .release(Array(releasedIDs[$0...].prefix(size))) }
     }
 
     /// Takes the node's reply, and returns the call that it answers; nil if no caller waits for it.
@@ -230,6 +249,9 @@ struct PassedCalls {
         // A reservation that has passed in isolation may reach the log after its commit, and be billed in full.
         let reserves: Bool = if case .reserve = call.call.kind { true } else { false }
         if !decision.isAllowed || decision.isIsolated && reserves { undoIfInDoubt(call, now: now) }
+        if decision.isAllowed, call.isInDoubt, let id = call.call.idempotencyKey, id.isAutomatic {
+            doubtfulIDs.insert(id)
+        }
         decided.append(
             Holder.Decided(
                 sink: sink, number: request.number, decision: decision, joint: request.joint == nil ? nil : joint,

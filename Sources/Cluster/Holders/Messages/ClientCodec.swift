@@ -33,6 +33,7 @@ public enum ClientCodec {
         case call = 80
         case callReply = 81
         case turn = 82
+        case release = 83
     }
 
     /// The message as bytes. Cost: one pass over it, and usually one allocation.
@@ -119,6 +120,10 @@ public enum ClientCodec {
             writer.write(name)
             writer.write(turn)
             return writer.bytes
+        case .release(let ids):
+            var writer = writer(.release, bytes: 4 + 8 * ids.count)
+            writer.write(automatic: ids)
+            return writer.bytes
         case .keyBlocked(let request):
             var writer = writer(.keyBlocked, bytes: 128)
             writer.write(request)
@@ -191,6 +196,7 @@ public enum ClientCodec {
         case .call: message = .call(number: try reader.read(), try NamedCall(from: &reader))
         case .callReply: message = .callReply(number: try reader.read(), try CallReply.read(from: &reader))
         case .turn: message = .turn(name: try reader.read(), try reader.readGivenUpTurn())
+        case .release: message = .release(try reader.readAutomaticIDs())
         case .keyBlocked: message = .keyBlocked(try reader.readKeyRequest())
         }
         try reader.finish()

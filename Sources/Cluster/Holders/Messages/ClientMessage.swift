@@ -112,6 +112,8 @@ public enum ClientMessage: Hashable, Sendable {
     /// From the node, before a decision that has a turn: what the log must hear if the client gives that up. The name
     /// is the number of a call, or that of a verdict's admission.
     case turn(name: UInt64, GivenUpTurn)
+    /// From the client: nobody will repeat or undo the calls with these automatic ids.
+    case release([IdempotencyKey])
     /// From the node: it is about to stop, and the client should go to another node.
     case goodbye
 }
@@ -139,6 +141,7 @@ extension ClientMessage {
         if case .figures = self { return }
         if case .keyRequest = self { return }
         if case .call = self { return }
+        if case .release = self { return }
         if case .accountOperations(let first, let operations) = self {
             guard first <= .max / 2, operations.allSatisfy(\.isOfClient) else {
                 throw InvalidValue("an operation on an account that only nodes may make")
@@ -196,7 +199,7 @@ extension ClientMessage {
             }
         case .slotAnswer, .slotWanted, .record, .goodbye, .accountAnswers, .keyAnswer, .keyBlocked, .callReply, .turn:
             break
-        case .report, .slotRequest, .recorded, .figures, .accountOperations, .keyRequest, .call:
+        case .report, .slotRequest, .recorded, .figures, .accountOperations, .keyRequest, .call, .release:
             throw InvalidValue("a node must not send a client's messages")
         }
     }

@@ -58,6 +58,9 @@ public struct NamedCall: Hashable, Sendable {
         (idempotencyKey, attempt, note) = (key, request.attempt, request.note)
     }
 
+    /// Whether the client has given an id to an acquire by itself.
+    var isAutomaticAcquire: Bool { kind == .acquire && idempotencyKey?.isAutomatic == true }
+
     /// The call that takes this invocation back; nil if it is none that can be undone.
     var undo: NamedCall? {
         guard attempt != nil, kind != .undo else { return nil }

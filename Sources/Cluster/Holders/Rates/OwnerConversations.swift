@@ -105,7 +105,10 @@ struct OwnerConversations: ~Copyable {
         else { return false }
         // It must not overtake a request for the same bucket that is still in a queue.
         for i in lines.indices where lines[i].queue.mayContain(request.bucket.id) { return false }
-        guard keys.expectedSpending(of: request.bucket.id, request.bucket.terms, as: role, now: now) == nil else {
+        guard
+            keys.expectedSpending(of: request.bucket.id, request.bucket.terms, as: role, in: loans.directory, now: now)
+                == nil
+        else {
             return false
         }
         return loans.predecessors(of: request.bucket, key: request.keyBytes, now: now).isEmpty

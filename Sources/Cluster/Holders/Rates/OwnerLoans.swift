@@ -12,7 +12,7 @@ struct OwnerLoans: ~Copyable {
     typealias Settle = (SettledAllowance) -> Void
 
     private let role: Holder.Role
-    private var directory: RuleDirectory?
+    private(set) var directory: RuleDirectory?
     private(set) var drift = DriftBound.standard
     private(set) var brackets = Brackets()
     private var loans: Loans
@@ -99,7 +99,8 @@ struct OwnerLoans: ~Copyable {
     func want(_ item: ReportItem, keys: inout HotKeys, store: some AllowanceStore, scaled: Int64, now: ClockTime)
         -> Int64
     {
-        guard borrows, let ahead = keys.expectedSpending(of: item.id, item.terms, as: role, now: now) else { return 0 }
+        guard borrows, let ahead = keys.expectedSpending(of: item.id, item.terms, as: role, in: directory, now: now)
+        else { return 0 }
         // Looks do not tell the owner how large the requests are, and a settlement is no sign that more will come.
         let isAsked: Bool = item.waiting.isEmpty ? item.refused > 0 : item.waiting.contains { $0.time > 0 }
         guard isAsked || item.used > 0 else { return 0 }

@@ -16,6 +16,7 @@ struct AccountProposer: ~Copyable {
     private(set) var batcher: AccountBatcher
     /// The tokens that the last process on this disk had yet to return. They go to the log first.
     private(set) var leftovers = LeftoverBatches()
+    private var releases = HeldReleases()
     /// How many buckets the owners' keys leave room for in the log, and when that was worked out.
     private var bucketRoom: (count: Int, tick: UInt64) = (0, 0)
 
@@ -41,8 +42,10 @@ struct AccountProposer: ~Copyable {
             for i in call.permits.indices {
                 Self.complete(&call.permits[i], state: replica.state, holder: holder, owner: owner, now: now)
             }
-            return batcher.submit(
+            var outcome: AccountOutcome? = batcher.submit(
                 .call(call), for: caller, table: replica.state.accounts, context: context(of: replica), now: now)
+            if outcome != nil { replica.state.accounts.addReservations(to: &outcome!, of: .call(call)) }
+            return outcome
         case let other:
             return batcher.submit(
                 other, for: caller, table: replica.state.accounts, context: context(of: replica), now: now)
@@ -154,11 +157,17 @@ struct AccountProposer: ~Copyable {
         bucketRoom = (owner.shareBudget(with: replica.state), replica.ticks)
     }
 
-    /// Shares the budget again if that is due. Returns the operations with which a leader makes room.
-    mutating func tick(_ replica: borrowing Replica, owner: inout Owner) -> [AccountOperation] {
+    /// Takes automatic ids that their callers no longer need.
+    mutating func release(_ ids: [IdempotencyKey], in replica: borrowing Replica, now: ClockTime) {
+        if replica.state.accounts.hasAutomaticIDs { releases.add(ids, now: now) }
+    }
+
+    /// Shares the budget again if that is due. Returns the operations that make room: releases, and a leader's.
+    mutating func tick(_ replica: borrowing Replica, owner: inout Owner, now: ClockTime) -> [AccountOperation] {
         if replica.ticks >= bucketRoom.tick + 25 { shareBudget(with: &owner, in: replica) }
-        guard replica.ticks % 100 == 0, replica.raft.role == .leader else { return [] }
-        return replica.state.accounts.makingRoom(in: room(in: replica.state))
+        let due: [AccountOperation] = releases.takeDue(room: room(in: replica.state).ids, now: now)
+        guard replica.ticks % 100 == 0, replica.raft.role == .leader else { return due }
+        return due + replica.state.accounts.makingRoom(in: room(in: replica.state))
     }
 
     /// A limit for which a new key was refused since the last call.

@@ -9,6 +9,9 @@ import MillraceOwners
 struct CallIntake: ~Copyable {
     /// The keys of the last requests that this node owns. It is a property only to reuse its memory.
     private var ownKeys: [KeyIdentity?] = []
+    private var pauses = PauseWatch()
+
+    mutating func resume(after pause: Int64, now: ClockTime) { pauses.resume(after: pause, now: now) }
 
     /// Takes a list of requests. It goes through them twice, so that their memory is on its way when it is needed.
     mutating func submit(
@@ -16,6 +19,12 @@ struct CallIntake: ~Copyable {
         accounts: inout AccountProposer, replica: borrowing Replica, store: some AllowanceStore, now: ClockTime
     ) {
         var requests: [PendingRequest] = requests
+        if pauses.hasJustWoken(now: now), let directory = holder.directory {
+            for old in requests where old.mayCountTwice(in: directory) {
+                holder.turnAway(old, sink: sink, .isolated, now: now)
+            }
+            requests.removeAll { $0.mayCountTwice(in: directory) }
+        }
         ownKeys.removeAll(keepingCapacity: true)
         holder.expectDecisions(requests.count)
         for i in requests.indices {

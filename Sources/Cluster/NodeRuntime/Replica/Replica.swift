@@ -101,7 +101,8 @@ struct Replica: ~Copyable {
         guard let genesis = servedGenesis else { return nil }
         return RuleDirectory(
             rules: state.housedRules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
-            drift: genesis.parameters.drift, index: DomainIndex(state.domains))
+            drift: genesis.parameters.drift, index: DomainIndex(state.domains),
+            hasAutomaticIDs: state.accounts.hasAutomaticIDs)
     }
 
     /// The same as messages to clients; none unless nodes serve.

@@ -65,7 +65,7 @@ extension Tenure {
         let isSpending = before > axis && bucket.tat > before && bucket.terms.isSlow && canWatch(bucket.id)
         let isTooHigh = !bucket.isAwaited && bucket.record.isCoveredTooFar(spending: 0, axis: axis)
         guard let at = isSpending || isTooHigh ? watch(bucket.id, at: axis) : activities.find(bucket.id) else { return }
-        if !bucket.terms.isExact { activities[at].add(bucket.tat - max(before, axis), at: axis) }
+        if !bucket.terms.logsEachToken { activities[at].add(bucket.tat - max(before, axis), at: axis) }
     }
 
     /// Lowers the bounds that are too far ahead for their keys' traffic, and forgets the keys that have gone quiet.

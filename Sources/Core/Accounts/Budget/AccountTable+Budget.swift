@@ -84,7 +84,8 @@ extension AccountTable {
 
     /// Whether operators must be warned that calls or grants will soon find no room for their ids.
     package func areIDsNearlyFull(in budget: AccountBudget) -> Bool {
-        budget.isShortOfIDs || 4 * calls.ids.grantCount > 3 * budget.roomForGrants
+        budget.isShortOfIDs && !calls.ids.hasOldEntries(at: clock)
+            || 4 * calls.ids.grantCount > 3 * budget.roomForGrants
     }
 
     /// How many new places commands may take, and how many of those they are likely to. `budget` includes the

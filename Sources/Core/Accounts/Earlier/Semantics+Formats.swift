@@ -22,7 +22,7 @@ extension Semantics {
         if format <= 14 {
             (keepsFewWindows, losesPlansToLeaps, billsWholeWindows, skipsPlansWithoutQuotas) = (true, true, true, true)
             (refusesLargeCharges, refusesLateCommits, resetsDropUsage, keepsWindowAtPlanEnd) = (true, true, true, true)
-            (callsFullIDsOverload, lacksReaders) = (true, true)
+            (callsFullIDsOverload, lacksReaders, keepsIDsAlike) = (true, true, true)
             (missesCreditNotices, sumsAfterRefusal, lacksRows, finishesAtOnce) = (true, true, true, true)
         }
     }

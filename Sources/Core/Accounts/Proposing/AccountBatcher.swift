@@ -41,6 +41,8 @@ package struct AccountBatcher: Sendable {
         /// Those of its operation, which is costly to read.
         var account: BucketID?
         var records: Int = 1
+        /// Whether no key can have more tokens afterwards.
+        var onlyTakes: Bool
         let inPlace = InPlace()
 
         /// Adds 1 or -1 to the count of each account that it concerns.
@@ -56,7 +58,7 @@ package struct AccountBatcher: Sendable {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
             case .request, .call, .lockOut, .end, .progress, .undo, .plain, .forgetIDs, .forgetWindows,
-                .forgetNotices:
+                .forgetNotices, .release:
                 true
             case .change, .setClock, .readClock, .acknowledge, .changeJournal:
                 now - since > AccountBatcher.changeTimeout
@@ -92,6 +94,8 @@ package struct AccountBatcher: Sendable {
     private var nextBatch: UInt64 = 1
     /// The number of pending operations of each account. A later one must not overtake them.
     private var pendingByAccount = WorkTable<BucketID, Int>()
+    /// The number of pending operations that may give a key tokens.
+    private var pendingReturns: Int = 0
     /// What the pending operations may take of the budget, and what the last request may take for its key.
     private var promised = AccountBudget.Amounts()
     private var newKey = AccountBudget.Amounts()
@@ -121,8 +125,6 @@ package struct AccountBatcher: Sendable {
     static var proposalTimeout: Int64 { 150_000_000 }
     /// How long the node's estimate of the cluster's time holds. Wall clocks may jump, and the node may be cut off.
     private static var anchorLife: Int64 { 1_000_000_000 }
-    /// A look at a rate is out of date by the time that the last batch took. After an election, that is too long.
-    private static var longestDelayOfLook: Int64 { 50_000_000 }
     /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
     package static var requestTimeout: Int64 { 1_250_000_000 }
     package static var changeTimeout: Int64 { 5_000_000_000 }
@@ -153,6 +155,11 @@ package struct AccountBatcher: Sendable {
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         switch operation {
         case .call(var call):
+            if call.permits[0].hasAutomaticID, let early = earlyRefusal(by: table, context: context, now: now),
+                let outcome = early.outcome(of: call, in: table)
+            {
+                return .call(outcome)
+            }
             // Each permit must find what those before it have taken.
             for i in call.permits.indices {
                 _ = prepare(&call.permits[i], by: table, context: context, now: now)
@@ -198,7 +205,7 @@ package struct AccountBatcher: Sendable {
         return add(
             Pending(
                 operation: operation, caller: caller, since: now, takes: takes, account: operation.account,
-                records: operation.records))
+                records: operation.records, onlyTakes: operation.onlyTakes))
     }
 
     /// The same for a request, which is too large to be copied at each step.
@@ -206,10 +213,25 @@ package struct AccountBatcher: Sendable {
         _ request: inout AccountRequest, for caller: Caller, table: borrowing AccountTable, context: Context,
         now: ClockTime
     ) -> AccountOutcome? {
+        if request.hasAutomaticID, let early = earlyRefusal(by: table, context: context, now: now),
+            let answer = early.answer(to: request, in: table)
+        {
+            return .answer(answer)
+        }
         if let answer = answer(&request, from: table, context: context, now: now) { return .answer(answer) }
         let takes: AccountBudget.Amounts = budgetTaken(by: request, now: now)
         return add(
-            Pending(operation: .request(request), caller: caller, since: now, takes: takes, account: request.account))
+            Pending(
+                operation: .request(request), caller: caller, since: now, takes: takes, account: request.account,
+                onlyTakes: request.purpose == .take))
+    }
+
+    /// Nil unless the replica is fit to refuse calls. A call must not overtake the tokens that were returned for it.
+    private func earlyRefusal(by table: borrowing AccountTable, context: Context, now: ClockTime) -> EarlyRefusal? {
+        guard context.isCurrent, pendingReturns == 0, !table.hasChangedRules, let anchor = freshAnchor(at: now),
+            let clock = clock(of: table, now: now)
+        else { return nil }
+        return EarlyRefusal(clock: clock, delay: anchor.delay, drift: context.drift)
     }
 
     /// What the request that was prepared last may take.
@@ -230,7 +252,7 @@ package struct AccountBatcher: Sendable {
         guard prepare(&request, by: table, context: context, now: now), context.isCurrent, !request.needsLog,
             ruling.isReadOnly, pendingByAccount[request.account] == nil, !table.plain.has(request, at: table.clock),
             !table.hasChangedRules,
-            let answer = Self.answer(to: request, by: ruling, delay: freshAnchor(at: now)?.delay)
+            let answer = ruling.answer(to: request, delay: freshAnchor(at: now)?.delay)
         else { return nil }
         count(answer.result, of: request)
         return answer
@@ -241,11 +263,14 @@ package struct AccountBatcher: Sendable {
         _ request: inout AccountRequest, by table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> Bool {
         if request.note != nil, !table.hasJournal(request.limits.rule ?? 0) { request.note = nil }
+        if request.want > 0, !table.lends(to: request, drift: context.drift) { request.want = 0 }
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)),
             request.purpose != .charge || !budget.hasIDForCharge
         {
-            request.id!.use = .refuse
+            // A proxy could only turn its visitor away.
+            let isOfProxy: Bool = request.hasAutomaticID && request.id!.attempt == 0 && request.purpose == .take
+            request.id!.use = isOfProxy ? .check : .refuse
         }
         request.mayOpen = table.hasRoom(for: request.account, under: request.limits, in: budget)
         // The replica could only say whether its key is new. While few are, it does no harm to assume that.
@@ -273,6 +298,7 @@ package struct AccountBatcher: Sendable {
             }
         }
         pending.add(1, to: &pendingByAccount)
+        if !pending.onlyTakes { pendingReturns += 1 }
         promised.add(pending.takes)
         queue.append(pending)
         return nil
@@ -291,27 +317,6 @@ package struct AccountBatcher: Sendable {
 
     private func freshAnchor(at now: ClockTime) -> Anchor? {
         anchor.flatMap { now - $0.appliedAt < Self.anchorLife ? $0 : nil }
-    }
-
-    /// The answer of a ruling that stores nothing, if the log would give the same one. `delay` is how long the last
-    /// batch took; nil if this node does not know the cluster's time.
-    private static func answer(to request: borrowing AccountRequest, by ruling: borrowing Ruling, delay: Int64?)
-        -> AccountAnswer?
-    {
-        var answer: AccountAnswer = ruling.answer
-        guard answer.result != .postponed, answer.result != .undecided(.starting) else { return nil }
-        guard ruling.dependsOnTime else { return answer }
-        guard let delay else { return nil }
-        if answer.result == .refused(by: .room) { return answer }
-        // The time may be later by as much as the last batch took.
-        answer.life -= delay
-        if request.cost == 0, answer.rate?.usage ?? 0 > 0, delay > Self.longestDelayOfLook { return nil }
-        if let rate = answer.rate, let terms = request.terms, rate.isShort, !ruling.neverPasses,
-            !rate.staysShort(of: request.cost, by: terms.priority, for: delay + terms.maximumWait)
-        {
-            return nil
-        }
-        return answer.life > 0 ? answer : nil
     }
 
     /// The batches to propose: new ones, and repeats of those that may be lost. `applied` is the last applied entry.
@@ -436,6 +441,7 @@ package struct AccountBatcher: Sendable {
     private mutating func end(_ pending: Pending) {
         promised.add(pending.takes, times: -1)
         pending.add(-1, to: &pendingByAccount)
+        if !pending.onlyTakes { pendingReturns -= 1 }
     }
 
     /// Counts refusals for lack of memory.
@@ -465,6 +471,8 @@ package struct AccountBatcher: Sendable {
 }
 
 extension AccountRequest {
+    fileprivate var hasAutomaticID: Bool { id?.key.isAutomatic == true }
+
     /// Its size in a log entry at most.
     fileprivate var maximumBytes: Int { 232 + (key?.count ?? 0) + (note?.byteCount ?? 0) }
 
@@ -475,6 +483,14 @@ extension AccountRequest {
 }
 
 extension AccountOperation {
+    fileprivate var onlyTakes: Bool {
+        switch self {
+        case .call(let call): call.permits.allSatisfy { $0.purpose == .take }
+        case .release: true
+        default: false
+        }
+    }
+
     /// Its size in a log entry at most.
     fileprivate var maximumBytes: Int {
         switch self {
@@ -485,6 +501,7 @@ extension AccountOperation {
         case .plain(let commands): commands.maximumBytes
         case .putBack(let returned): 128 + 8 * returned.counters.count
         case .giveUp: 512
+        case .release(let ids): 8 + 8 * ids.count
         case .end(_, .each(let list), _), .progress(_, .each(let list)): 64 + 9 * list.count
         case .undo(let undo): 1_024 + 24 * undo.keys.count
         case .request(let request): request.maximumBytes

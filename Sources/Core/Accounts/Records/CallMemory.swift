@@ -4,12 +4,14 @@ import MillraceLimiterCore
 
 /// Makes a call with an idempotency key count once: the operation that counts it also remembers its key.
 ///
-/// A key is remembered within a *scope*, which is usually the account of its call.
+/// A key is remembered within a *scope*, which is usually the account of its call. An automatic id has the same high
+/// word in all scopes, so its release finds them without knowing the call.
 struct CallMemory: Sendable {
     var ids = RememberedCalls()
     private(set) var turns = SharedTurns()
 
     static func identity(of key: IdempotencyKey, in scope: BucketID, at now: Moment) -> BucketID {
+        guard !now.isAutomatic(key) else { return BucketID(high: high(of: key, at: now), low: scope.high ^ scope.low) }
         var state = SipState(now.hash.secret)
         state.absorb(scope.high)
         state.absorb(scope.low)
@@ -17,6 +19,19 @@ struct CallMemory: Sendable {
         state.absorb(key.low)
         let (high, low) = state.finish128()
         return BucketID(high: high, low: low)
+    }
+
+    private static func high(of automatic: IdempotencyKey, at now: Moment) -> UInt64 {
+        var state = SipState(now.hash.secret)
+        state.absorb(automatic.high)
+        return state.finish64()
+    }
+
+    /// Whether a call and its invocation have left no trace. `id` is its identity.
+    func isNew(_ call: CallID, as id: BucketID, at now: Moment, clock: ClusterClock) -> Bool {
+        guard !now.isAutomatic(call.key) else { return !ids.hasAny(withHigh: id.high, at: clock) }
+        return ids.entry(id, at: clock) == nil
+            && !Invocation(call: id, attempt: call.attempt).isMarked(in: ids, at: clock)
     }
 
     /// Nil for a request without an idempotency key.
@@ -42,6 +57,10 @@ struct CallMemory: Sendable {
         let standing: Invocation.Standing = invocation.standing(in: ids, at: now.clock)
         if case .undone = standing { return .known(.conflict, firstResult: 0) }
         var first: RememberedCalls.Entry? = ids.entry(invocation.call, at: now.clock)
+        // An automatic id names one call. A caller that sent one for all its keys would fill one page of the table.
+        if first == nil, now.isAutomatic(call.key), ids.hasAny(withHigh: invocation.call.high, at: now.clock) {
+            return .known(.conflict, firstResult: 0)
+        }
         // A job that is tried again after a cancel reserves anew. A late copy of an earlier attempt must not.
         if first != nil, standing == .formerCaller { return .known(.conflict, firstResult: 0) }
         if first?.ending(of: call) == .cancelled, call.attempt != 0, standing == .stranger { first = nil }
@@ -76,7 +95,8 @@ struct CallMemory: Sendable {
         isGrant: Bool = false, at now: Moment
     ) {
         let life: Int64 = max(
-            policy?.rememberIdsFor ?? IdempotencyKey.defaultLife, isGrant ? IdempotencyKey.lifeOfGrants : 0)
+            CallMemory.life(of: call, isCounted: receipt != nil, under: policy, at: now),
+            isGrant ? IdempotencyKey.lifeOfGrants : 0)
         if call.reservation != 0, let earlier = ids.claim(id, at: now.clock)?.claim.attempt, earlier != call.attempt,
             case let former = Invocation(call: id, attempt: earlier), !former.isMarked(in: ids, at: now.clock)
         {
@@ -87,6 +107,23 @@ struct CallMemory: Sendable {
         ids.add(
             id, fingerprint: call.fingerprint, result: result, claim: claim, life: life, isGrant: isGrant, at: now.clock
         )
+    }
+
+    /// An automatic id that has counted tokens and cannot be undone, such as a proxy's, only meets quick repeats.
+    private static func life(of call: CallID, isCounted: Bool, under policy: AccountPolicy?, at now: Moment) -> Int64 {
+        let hour: Int64 = IdempotencyKey.lifeOfAutomatic
+        let usual: Int64 = policy?.rememberIdsFor ?? (now.semantics.keepsIDsAlike ? hour : IdempotencyKey.defaultLife)
+        guard now.isAutomatic(call.key) else { return usual }
+        return isCounted && call.attempt == 0 ? IdempotencyKey.lives.lowerBound : min(usual, hour)
+    }
+
+    /// Forgets the calls with these automatic ids. What they have counted stays.
+    mutating func release(_ keys: [IdempotencyKey], at now: Moment) {
+        let highs: [UInt64] = keys.map { CallMemory.high(of: $0, at: now) }
+        for i in highs.indices {
+            if i + 8 < highs.count { ids.prefetch(BucketID(high: highs[i + 8], low: 0), .page) }
+            ids.removeAll(withHigh: highs[i])
+        }
     }
 
     /// Remembers the key of a request that has passed. Returns its ``AccountAnswer/firstResult``.
@@ -198,6 +235,10 @@ struct CallMemory: Sendable {
         try ids.read(from: &reader)
         try turns.read(from: &reader)
     }
+}
+
+extension Moment {
+    fileprivate func isAutomatic(_ key: IdempotencyKey) -> Bool { key.isAutomatic && !semantics.keepsIDsAlike }
 }
 
 extension Semantics {

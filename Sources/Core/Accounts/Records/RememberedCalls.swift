@@ -83,6 +83,16 @@ struct RememberedCalls: Sendable {
         return entries[id].flatMap { isKept($0, at: clock) ? $0 : nil }
     }
 
+    /// Whether it remembers anything of an automatic id, whose identities all have this high word.
+    func hasAny(withHigh high: UInt64, at clock: ClusterClock) -> Bool {
+        claimed.first(withHigh: high) { isKept($0.entry, at: clock) } != nil
+            || entries.first(withHigh: high) { isKept($0, at: clock) } != nil
+    }
+
+    mutating func removeAll(withHigh high: UInt64) {
+        while let id = claimed.first(withHigh: high) ?? entries.first(withHigh: high) { set(id, to: nil) }
+    }
+
     /// Makes a later look-up of a call faster, and of the marks next to it.
     func prefetch(_ id: BucketID, _ step: LookUpStep) {
         claimed.prefetch(id, step)
@@ -164,6 +174,11 @@ struct RememberedCalls: Sendable {
 
     mutating func forget(before second: UInt32, at clock: ClusterClock) {
         (floor, shortAt) = (max(floor, min(second, Self.highestFloor(at: clock))), Self.second(clock))
+    }
+
+    /// Whether making room would cost no id its first hour.
+    func hasOldEntries(at clock: ClusterClock) -> Bool {
+        higherFloor(at: clock).map { Int64(Self.second(clock)) - Int64($0) >= 3_600 } ?? false
     }
 
     /// The age of the oldest entries in nanoseconds, if some have gone early within the last hour.

@@ -100,9 +100,8 @@ struct Precedents {
         }
         let identity: BucketID? = prefetched ?? CallMemory.identity(of: request, at: books.now)
         if let call = request.id, let identity {
-            let invocation = Invocation(call: identity, attempt: call.attempt)
-            guard call.use == .record, call.reservation == 0, calls.ids.entry(invocation.call, at: clock) == nil,
-                !invocation.isMarked(in: calls.ids, at: clock)
+            guard call.use == .record, call.reservation == 0,
+                calls.isNew(call, as: identity, at: books.now, clock: clock)
             else { return nil }
         }
         return Followed(precedent: precedent, before: before, after: after, isNewKey: cell == nil, identity: identity)

@@ -31,7 +31,11 @@ package final class AccountPolicy: Sendable {
     package let blockFor: Int64?
     /// Borrowed tokens would be lost in a crash, and leave it open whether a refusal must block the key.
     package let lendsQuotas: Bool
-    package let rememberIdsFor: Int64
+    /// See ``Rule/isMeter``. Only proposers may ask: the log lends what an entry wants.
+    package let isMeter: Bool
+    /// Whether a key can have a rate that ``BucketTerms/isSlow``, and so is not lent.
+    package let hasSlowRates: Bool
+    package let rememberIdsFor: Int64?
     package let name: String
     package let bookkeeping: Bookkeeping
     /// The ``Period/counter`` whose usage the journal explains; nil if the rule has no journal.
@@ -83,6 +87,9 @@ package final class AccountPolicy: Sendable {
         (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
         (staysWithOwners, reserveForCritical) = (rule.countedBy == .owners, rule.reserveForCritical)
         (delaysCalls, journal) = (rule.onLimit != .reject, rule.journalPeriod?.counter)
+        isMeter = rule.isMeter
+        hasSlowRates =
+            !rule.lends && (tiers.compactMap(\.limit) + rule.overrides.map(\.limit)).contains { BucketTerms($0).isSlow }
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }

@@ -31,9 +31,21 @@ extension Rule {
         }
     }
 
+    /// Whether its calls are billed exactly: nothing is lent, and automatic ids count. Any other rule is a guard
+    /// (design, "Meters and guards").
+    public var isMeter: Bool {
+        guard !lends else { return false }
+        guard bookkeeping.journal == nil else { return true }
+        return !name.hasPrefix(AccountPolicy.prefixOfDomains)
+            && (blockFor != nil || periods.contains { $0.length > 60_000_000_000 })
+    }
+
+    /// The same rule with another value of ``lends``.
+    public func lending(_ lends: Bool = true) throws(RuleError) -> Rule { try changed { $0.lends = lends } }
+
     /// The same rule, with another life for idempotency keys.
-    public func rememberingIds(for life: Int64) throws(RuleError) -> Rule {
-        guard IdempotencyKey.lives.contains(life) else {
+    public func rememberingIds(for life: Int64?) throws(RuleError) -> Rule {
+        guard life.map(IdempotencyKey.lives.contains) ?? true else {
             throw RuleError("rule '\(name)': 'rememberIdsFor' must be from 5m to 31d")
         }
         return try changed { $0.rememberIdsFor = life }

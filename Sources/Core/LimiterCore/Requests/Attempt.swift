@@ -7,6 +7,9 @@ public struct Attempt: Hashable, Sendable, BitwiseCopyable {
     /// The longest value, in bytes.
     public static let maximumBytes: Int = 64
 
+    /// That of an automatic id, which has only one invocation.
+    public static let only: Attempt = Attempt(random: 1)
+
     /// Nil unless the text has 1 to ``maximumBytes`` bytes.
     public init?(_ text: RawSpan) {
         guard text.byteCount <= Attempt.maximumBytes, let hash = IdempotencyKey(text) else { return nil }

@@ -9,8 +9,10 @@ public struct IdempotencyKey: Hashable, Sendable, BitwiseCopyable {
     public static let maximumBytes: Int = 255
     /// How long a rule can remember ids, in nanoseconds: from five minutes to 31 days.
     public static let lives: ClosedRange<Int64> = 300_000_000_000...31 * 86_400_000_000_000
-    /// How long it does by default: an hour.
-    public static let defaultLife: Int64 = 3_600_000_000_000
+    /// How long it does by default: a day.
+    public static let defaultLife: Int64 = 86_400_000_000_000
+    /// How long an automatic id lasts unless it is released: an hour.
+    package static let lifeOfAutomatic: Int64 = 3_600_000_000_000
     /// The ids of grants last a week at least, since payment services repeat their notices for days.
     public static let lifeOfGrants: Int64 = 7 * 86_400_000_000_000
 
@@ -34,6 +36,16 @@ public struct IdempotencyKey: Hashable, Sendable, BitwiseCopyable {
 }
 
 extension IdempotencyKey {
+    /// The ``low`` word of all automatic ids. So they travel and are stored like any other.
+    private static let automaticMark: UInt64 = 0x6175_746f_6d61_7469
+
+    /// The automatic id with the same text. A client draws such an id for one call, and releases it afterwards.
+    public var automatic: IdempotencyKey { IdempotencyKey(automatic: high) }
+
+    package var isAutomatic: Bool { low == IdempotencyKey.automaticMark }
+
+    package init(automatic number: UInt64) { (high, low) = (number, IdempotencyKey.automaticMark) }
+
     package init(from reader: inout ByteReader) throws(DecodingFailure) {
         (high, low) = (try reader.read(), try reader.read())
     }

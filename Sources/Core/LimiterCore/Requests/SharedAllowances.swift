@@ -112,6 +112,7 @@ public final class SharedAllowances: Sendable {
     private let directoryGeneration: Atomic<Int>
     private let lastTurn = Atomic<Int64>(ClockTime.distantFuture.ns)
     private let abandonedTurns = Mutex<[UInt64]>([])
+    private let releasedIDs = Mutex<[IdempotencyKey]>([])
     /// By the number of the turn. A connection has at most one.
     private let sleepers = Mutex<[UInt64: (turn: ClockTime, wake: @Sendable () -> Void)]>([:])
     private let observer: (any AdmissionObserver)?
@@ -180,6 +181,18 @@ public final class SharedAllowances: Sendable {
     }
 
     package func takeAbandonedTurns() -> [UInt64] { abandonedTurns.withLock { $0.takeAll() } }
+
+    // MARK: Automatic ids
+
+    /// The maximum number of released ids that wait for the runtime's next tick. Further ones expire by themselves.
+    private static let maximumReleased: Int = 1 << 20
+
+    /// Says that nobody will repeat or undo the calls with these automatic ids.
+    package func release(_ ids: some Sequence<IdempotencyKey>) {
+        releasedIDs.withLock { if $0.count < SharedAllowances.maximumReleased { $0 += ids } }
+    }
+
+    package func takeReleasedIDs() -> [IdempotencyKey] { releasedIDs.withLock { $0.takeAll() } }
 
     // MARK: Rules
 

@@ -35,10 +35,11 @@ extension ByteWriter {
         write(rule.limit)
         write(rule.maximumWait)
         write(rule.onIsolation.rawValue | (rule.bookkeeping == .standard ? 0 : 0x80))
-        write(UInt8(rule.exact ? 1 : 0) | (rule.hasOverage ? 2 : 0) | (rule.hasSecretKeys ? 4 : 0))
+        let more: UInt8 = (rule.hasOverage ? 2 : 0) | (rule.hasSecretKeys ? 4 : 0) | (rule.lends ? 8 : 0)
+        write(UInt8(rule.exact ? 1 : 0) | more)
         let parts: UInt8 =
             (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
-            | (rule.visitors == .standard ? 0 : 0x20) | (rule.rememberIdsFor == IdempotencyKey.defaultLife ? 0 : 0x10)
+            | (rule.visitors == .standard ? 0 : 0x20) | (rule.rememberIdsFor == nil ? 0 : 0x10)
         write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | rule.countedBy.rawValue << 2 | parts)
         // An earlier version refuses a reserve above 99 %, so it does not misread what follows.
         write(UInt8(rule.reserveForCritical) | (rule.concurrency == nil ? 0 : 0x80))
@@ -48,7 +49,7 @@ extension ByteWriter {
         if case .header(let name) = rule.keySource { write(name) }
         if rule.hasAccounts { write(accountsOf: rule) }
         if rule.visitors != .standard { write(rule.visitors) }
-        if parts & 0x10 != 0 { write(rule.rememberIdsFor) }
+        if let life = rule.rememberIdsFor { write(life) }
         if rule.bookkeeping != .standard { rule.bookkeeping.encode(into: &self) }
         guard rule.hasOverage else { return }
         for overage in [rule.overage] + rule.plans.map(\.overage) { write(varying: overage.map { $0 + 1 } ?? 0) }
@@ -142,7 +143,7 @@ extension ByteReader {
         guard let isolation = OnIsolation(rawValue: onIsolation & 0x7F) else {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
-        let more: Int64 = try readVarying(upTo: 7)
+        let more: Int64 = try readVarying(upTo: 15)
         let (exact, flags, reserve) = (more & 1 != 0, try read(UInt8.self), try read(UInt8.self))
         let kind = flags & 0x03
         guard kind <= 2, let countedBy = CountedBy(rawValue: flags >> 2 & 0x03) else {
@@ -155,8 +156,7 @@ extension ByteReader {
             flags & 0x80 != 0 ? .header(try readString(limit: KeySource.maximumHeaderLength)) : .address
         let accounts: AccountParts = flags & 0x40 != 0 ? try readAccountParts() : ([], [], nil, nil)
         let visitors: VisitorOptions = flags & 0x20 != 0 ? try readVisitorOptions() : .standard
-        let usual: Int64 = IdempotencyKey.defaultLife
-        let life: Int64 = flags & 0x10 != 0 ? try read(Int64.self, otherThan: usual) : usual
+        let life: Int64? = flags & 0x10 != 0 ? try read(Int64.self) : nil
         let bookkeeping: Bookkeeping = onIsolation & 0x80 != 0 ? try Bookkeeping(from: &self) : .standard
         let overages: [Int64?] = try readOverages(count: 1 + accounts.plans.count, arePresent: more & 2 != 0)
         do {
@@ -171,7 +171,7 @@ extension ByteReader {
                     plans: zip(accounts.plans, overages.dropFirst()).map { try $0.with(overage: $1) },
                     overage: overages[0], blockFor: accounts.blockFor,
                     planHeader: accounts.planHeader
-                ).keeping(bookkeeping)
+                ).keeping(bookkeeping).lending(more & 8 != 0)
             return more & 4 != 0 ? rule.withSecretKeys : rule
         } catch {
             throw DecodingFailure("\(error)")
@@ -191,7 +191,8 @@ extension ByteReader {
 
     package mutating func readVersionedRule() throws(DecodingFailure) -> VersionedRule {
         let version = try read(UInt64.self)
-        let rule = try readRule()
+        var rule = try readRule()
+        if rule.isMeter { (rule.lends, rule.exact) = (!rule.exact, false) }
         let previous = try readEach(limit: VersionedRule.maximumRecent, bytesEach: 36) {
             (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule.Earlier in try reader.readEarlier()
         }

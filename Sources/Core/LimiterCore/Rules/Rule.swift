@@ -67,8 +67,11 @@ public struct Rule: Hashable, Sendable {
     public internal(set) var blockFor: Int64?
     /// The header field that names the plan when a reverse proxy asks.
     public internal(set) var planHeader: String?
-    /// How long it remembers the idempotency keys of calls, in nanoseconds.
-    public internal(set) var rememberIdsFor: Int64 = IdempotencyKey.defaultLife
+    /// How long it remembers the idempotency keys of calls, in nanoseconds; nil for ``IdempotencyKey/defaultLife``.
+    public internal(set) var rememberIdsFor: Int64?
+    /// Whether its tokens are lent although it bills them, or its rate is slow. Busy keys are then faster, and a crash
+    /// costs them tokens.
+    public internal(set) var lends: Bool = false
     /// Where its rates are counted.
     public internal(set) var countedBy: CountedBy = .either
     /// What it keeps of its keys' usage, and when it tells of it.
@@ -184,6 +187,7 @@ public struct Rule: Hashable, Sendable {
         guard rule.tries == nil || rule.concurrency == nil else {
             throw RuleError("rule '\(name)': a trial rule can limit only the rate: omit 'concurrency'")
         }
+        if rule.lends, rule.exact { throw RuleError("rule '\(name)': 'exact' forbids what 'lend' allows: omit one") }
         if let fault = rule.faultOfAccounts { throw RuleError("rule '\(name)': \(fault)") }
         if rule.reserveForCritical > 0 { try rule.validateReserve() }
         return rule
@@ -235,9 +239,11 @@ public struct Rule: Hashable, Sendable {
 
     /// The rule as embedded clients get it. They serve no proxies, and each answer tells them of its overage.
     ///
-    /// A header field stands for ``hasSecretKeys``, since all versions of the client can read that.
+    /// A header field stands for ``hasSecretKeys``, and ``exact`` for ``isMeter``, since all versions of the client can
+    /// read those.
     var forClients: Rule {
         var rule = self
+        (rule.exact, rule.lends, rule.rememberIdsFor) = (exact || isMeter, false, nil)
         (rule.keySource, rule.visitors) = (hasSecretKeys ? .header("Authorization") : .address, .standard)
         rule.hasSecretKeys = false
         if hasOverage { (rule.overage, rule.plans) = (nil, plans.map { try! $0.with(overage: nil) }) }

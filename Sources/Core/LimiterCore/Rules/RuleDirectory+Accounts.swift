@@ -45,6 +45,22 @@ extension RuleDirectory {
     /// Whether a bucket's rule has a journal. Only then does a call need a ``CallNote``.
     public func hasJournal(_ bucket: RequestedBucket) -> Bool { bucket.isAccount && policy(of: bucket)?.journal != nil }
 
+    /// Whether a bucket is a key's account under a meter.
+    @inline(__always)
+    package func isMetered(_ bucket: RequestedBucket) -> Bool {
+        bucket.isAccount && !bucket.isOfCaller && policy(of: bucket)?.isMeter == true
+    }
+
+    /// Whether a call for these permits uses an automatic id. It needs the log anyway, so the id moves no rule.
+    package func isMetered(_ permits: [JointCall.Permit]) -> Bool {
+        permits.contains { isMetered($0.bucket) && (permits.count == 1 || !$0.bucket.isShadow) }
+    }
+
+    /// Whether a token bucket is too slow to be lent.
+    package func keepsTokens(of bucket: RequestedBucket) -> Bool {
+        bucket.terms.isSlow && rule(of: bucket)?.lends != true
+    }
+
     /// The place of a permit whose charge is an error, because no rate of its key could owe so much; nil if there is
     /// none. A charge that a quota bills is never refused.
     public func rejectedCharge(among permits: [JointCall.Permit]) -> Int? {

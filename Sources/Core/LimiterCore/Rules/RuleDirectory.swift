@@ -55,6 +55,8 @@ public final class RuleDirectory: Sendable {
     let adHocPrefix: SipState
     /// Whether all requests are recorded, including those that supply their own limit.
     package let isRecorded: Bool
+    /// Whether the log's format has automatic ids. Until it has, they count as their callers' own.
+    package let hasAutomaticIDs: Bool
 
     /// The maximum number of rules of a cluster.
     public static let maximumRules = 4096
@@ -64,9 +66,10 @@ public final class RuleDirectory: Sendable {
     public static let earlierVersionName = "(an earlier version)"
 
     public init(
-        rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil
+        rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil,
+        hasAutomaticIDs: Bool = true
     ) {
-        ruleIndex = index
+        (ruleIndex, self.hasAutomaticIDs) = (index, hasAutomaticIDs)
         self.hash = hash
         self.drift = drift
         self.rules = rules.sorted { $0.rule.name < $1.rule.name }
@@ -135,7 +138,7 @@ public final class RuleDirectory: Sendable {
         (hash, drift, rules, ruleIndex) = (other.hash, other.drift, other.rules, other.ruleIndex)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
         (cells, mask, places, adHocPrefix) = (other.cells, other.mask, other.places, other.adHocPrefix)
-        (compiled, policies) = (other.compiled, other.policies)
+        (compiled, policies, hasAutomaticIDs) = (other.compiled, other.policies, other.hasAutomaticIDs)
         templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
         self.isRecorded = isRecorded
     }

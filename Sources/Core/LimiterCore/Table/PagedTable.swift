@@ -100,6 +100,18 @@ public struct PagedTable<Value: Sendable>: Sendable {
 
     @inlinable package func contains(_ id: BucketID) -> Bool { self[id] != nil }
 
+    /// The first identity with this high word whose value matches. All such identities are neighbours.
+    @inlinable package func first(withHigh high: UInt64, where matches: (Value) -> Bool) -> BucketID? {
+        guard used > 0 else { return nil }
+        let (position, bits, start, _) = place(of: BucketID(high: high, low: 0))
+        let cells: UnsafePointer<[Cell]> = address(at: position, bits: bits)
+        for cell in start..<cells.pointee.count {
+            guard cells.pointee[cell].id.high == high else { break }
+            if matches(cells.pointee[cell].value) { return cells.pointee[cell].id }
+        }
+        return nil
+    }
+
     /// Makes a later look-up faster. It waits for the steps before `step`, unless they were prefetched.
     @inlinable public func prefetch(_ id: BucketID, _ step: LookUpStep = .page) {
         guard depth > 2 else { return }

@@ -1,5 +1,5 @@
 package import MillraceBasics
-import MillraceLimiterCore
+package import MillraceLimiterCore
 
 // The encoding of operations, for log entries and for the messages of embedded clients.
 //
@@ -156,6 +156,9 @@ extension ByteWriter {
         case .changeJournal(let change):
             write(UInt8(25))
             change.encode(into: &self)
+        case .release(let ids):
+            write(UInt8(26))
+            write(automatic: ids)
         case .drains(let account, let interval, let unit):
             write(UInt8(7))
             write(account)
@@ -171,6 +174,8 @@ extension ByteWriter {
             write(turn)
         }
     }
+
+    package mutating func write(automatic ids: [IdempotencyKey]) { write(each: ids) { $0.write($1.high) } }
 
     package mutating func write(_ returned: AccountReturn) {
         write(UInt8(returned.hasShortEncoding ? 2 : 13))
@@ -222,6 +227,7 @@ extension ByteReader {
         case 22: return .acknowledge(through: try read())
         case 24: return try .acknowledge(through: read(), reader: readString(limit: JournalChange.maximumNameLength))
         case 25: return .changeJournal(try JournalChange(from: &self))
+        case 26: return .release(try readAutomaticIDs())
         case 6, 16:
             return .end(
                 reservation: try read(), actual: try ActualCosts(from: &self, isList: kind == 16),
@@ -258,6 +264,13 @@ extension ByteReader {
         if parts.contains(.id) { request.id = try CallID(from: &self) }
         if parts.contains(.wait) { request.wait = try readVarying(upTo: Rule.maximumDelay - 1) + 1 }
         if let number { list.add(request, toCall: number) } else { list.add(.request(request)) }
+    }
+
+    package mutating func readAutomaticIDs() throws(DecodingFailure) -> [IdempotencyKey] {
+        try readEach(limit: AccountOperation.maximumReleased, bytesEach: 8) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> IdempotencyKey in
+            IdempotencyKey(automatic: try reader.read())
+        }
     }
 
     package mutating func readReturn(kind: UInt8) throws(DecodingFailure) -> AccountReturn {

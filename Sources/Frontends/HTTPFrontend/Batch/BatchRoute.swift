@@ -30,10 +30,11 @@ struct BatchRoute: Sendable {
     func respond(to head: HTTPRequest, _ body: ByteBuffer) async throws -> Response {
         let acceptsProblem: Bool = head.acceptsProblem
         var (asked, apart): ([PendingRequest], [JoinedCall]) = ([], [])
-        let scanned: [Result<JoinedCall, Problem>] = try BatchScanner.scan(body, acceptsProblem: acceptsProblem)
-        asked.reserveCapacity(scanned.count)
+        let scanned: BatchScanner.Batch = try BatchScanner.scan(body, acceptsProblem: acceptsProblem)
+        if !scanned.released.isEmpty { acquirer.path.release(scanned.released) }
+        asked.reserveCapacity(scanned.calls.count)
         var batch: BatchRoute = self
-        let calls: [Begun] = scanned.map { call in
+        let calls: [Begun] = scanned.calls.map { call in
             switch call {
             case .failure(let problem): return .wrong(problem)
             case .success(let call):
@@ -57,10 +58,9 @@ struct BatchRoute: Sendable {
     private func begin(_ call: JoinedCall, asking asked: inout [PendingRequest]) throws(Problem) -> Begun? {
         guard call.kind == .acquire else {
             guard let checked = try route.check(call.kind, of: call.reservation, call, call.body) else { return nil }
-            return .other(checked.wording, answer(to: try acquirer.begin(checked.call), asking: &asked))
+            return .other(checked.wording, answer(to: try acquirer.begin(checked), asking: &asked))
         }
-        let invocation: Invocation? = call.invocation(isUndoable: true)
-        switch try acquirer.step(call.body, by: invocation) {
+        switch try acquirer.step(call.body, by: call.invocation(isUndoable: true)) {
         case .decided(let decision, let answer): return .one(answer, decision)
         case .undecided(let request, let answer):
             guard request.maximumWait == 0 else { return nil }
@@ -70,7 +70,7 @@ struct BatchRoute: Sendable {
             let wording: CheckedCall.Wording = { answer in
                 problem(of: answer.decision).map(Reply.problem) ?? resolved.reply(to: answer)
             }
-            return .other(wording, answer(to: try acquirer.begin(resolved, by: invocation), asking: &asked))
+            return .other(wording, answer(to: try acquirer.begin(resolved), asking: &asked))
         }
     }
 

@@ -1,11 +1,18 @@
+import MillraceLimiterCore
 import MillraceRuleFiles
 import NIOCore
 
-/// Cuts the body of `POST /v1/batch` into its calls.
+/// Cuts the body of `POST /v1/batch` into its calls, and the ids that it releases.
 ///
 /// In a copy of the body, it overwrites the members that a call's own request has in its path and its header with
 /// spaces. What is left of each call is that request's body, so one scanner reads both.
 struct BatchScanner {
+    /// What a body has.
+    struct Batch {
+        var calls: [Result<JoinedCall, Problem>]
+        var released: [IdempotencyKey]
+    }
+
     private struct Entry {
         var range: Range<Int>
         var members = JoinedCall.Members()
@@ -26,13 +33,14 @@ struct BatchScanner {
 
     private var blanked: ByteBuffer
     private var entries: [Entry] = []
+    private var released: [IdempotencyKey] = []
 
     /// The maximum number of calls, and the maximum length of the body in bytes.
     static let maximumCalls: Int = 1_024
     static let maximumBytes: Int = 1 << 20
 
     /// Throws if the body as a whole is wrong.
-    static func scan(_ body: ByteBuffer, acceptsProblem: Bool) throws(Problem) -> [Result<JoinedCall, Problem>] {
+    static func scan(_ body: ByteBuffer, acceptsProblem: Bool) throws(Problem) -> Batch {
         var scanner = BatchScanner(blanked: body.slice())
         do { try scanner.readBatch(body.readableBytesUInt8Span) } catch {
             guard scanner.entries.count <= maximumCalls else {
@@ -44,7 +52,7 @@ struct BatchScanner {
                 "body, byte \(error.offset): \(error.message)",
                 remedy: #"send JSON such as {"calls":[{"rule":"api","key":"ann"},{"rule":"api","key":"bob"}]}"#)
         }
-        return scanner.entries.map { entry in
+        let calls: [Result<JoinedCall, Problem>] = scanner.entries.map { entry in
             Result { () throws(Problem) in
                 if let problem = entry.problem { throw problem }
                 let own: ByteBuffer? = scanner.blanked.getSlice(at: entry.range.lowerBound, length: entry.range.count)
@@ -52,24 +60,36 @@ struct BatchScanner {
                     entry.members, in: body.readableBytesUInt8Span, body: own!, acceptsProblem: acceptsProblem)
             }
         }
+        return Batch(calls: calls, released: scanner.released)
     }
 
     private mutating func readBatch(_ body: Span<UInt8>) throws(ScanError) {
-        var (json, hasCalls): (JSONScanner, Bool) = (JSONScanner(), false)
+        var (json, missing): (JSONScanner, [String]) = (JSONScanner(), ["calls", "release"])
         try json.list(body, from: "{", to: "}") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
             let start: Int = json.offset
-            guard try json.name(body) == "calls", !hasCalls else {
-                throw ScanError(offset: start, message: "a batch has only the field 'calls', once")
+            let name: String = try json.name(body)
+            guard missing.contains(name) else {
+                throw ScanError(offset: start, message: "a batch has only the fields 'calls' and 'release', once each")
             }
-            hasCalls = true
+            missing.removeAll { $0 == name }
+            let hasCalls: Bool = name == "calls"
             try json.list(body, from: "[", to: "]") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+                guard hasCalls else { return try readReleased(&json, body) }
                 try readCall(&json, body)
                 if entries.count > BatchScanner.maximumCalls { throw json.error("too many calls", body) }
             }
         }
         json.skipSpace(body)
-        guard hasCalls else { throw ScanError(offset: json.offset, message: "the field 'calls' is missing") }
+        guard missing.count < 2 else { throw ScanError(offset: json.offset, message: "the field 'calls' is missing") }
         guard json.offset == body.count else { throw json.error("unexpected data after the object", body) }
+    }
+
+    private mutating func readReleased(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
+        let start: Int = json.offset
+        guard let id = try json.string(body, field: "release").withBytes(in: body, { IdempotencyKey($0.bytes) }) else {
+            throw ScanError(offset: start, message: "an id in 'release' is empty or too long")
+        }
+        released.append(id.automatic)
     }
 
     private mutating func readCall(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
@@ -100,6 +120,8 @@ struct BatchScanner {
         let fault: Fault?
         if name.is("idempotencyKey", in: body) {
             fault = try read(&json, body, into: &entry.members.idempotencyKey)
+        } else if name.is("automaticId", in: body) {
+            fault = try read(&json, body, into: &entry.members.automaticID)
         } else if name.is("attempt", in: body) {
             fault = try read(&json, body, into: &entry.members.attempt)
         } else if name.is("do", in: body) {

@@ -17,6 +17,7 @@ struct JoinedCall: CallHead {
         var kind: JSONScanner.Text?
         var reservation: JSONScanner.Text?
         var idempotencyKey: JSONScanner.Text?
+        var automaticID: JSONScanner.Text?
         var attempt: JSONScanner.Text?
     }
 
@@ -51,18 +52,27 @@ struct JoinedCall: CallHead {
     }
 
     private static func invocation(of members: Members, in batch: Span<UInt8>) throws(Problem) -> Invocation? {
-        guard let text = members.idempotencyKey else { return nil }
-        guard var invocation = Invocation(text: text.bytes(in: batch)) else {
-            throw .malformed(
-                "'idempotencyKey' is empty or too long",
-                remedy: "send an id of 1 to \(IdempotencyKey.maximumBytes) bytes, such as a UUID")
-        }
-        invocation.attempt = members.attempt?.withBytes(in: batch) { Attempt($0.bytes) }
-        guard (invocation.attempt == nil) == (members.attempt == nil) else {
+        let attempt: Attempt? = members.attempt?.withBytes(in: batch) { Attempt($0.bytes) }
+        let invocation = try Invocation(
+            chosen: id(members.idempotencyKey, named: "idempotencyKey", in: batch),
+            automatic: id(members.automaticID, named: "automaticId", in: batch), attempt: attempt)
+        guard invocation == nil || (attempt == nil) == (members.attempt == nil) else {
             throw .malformed(
                 "'attempt' is empty or too long", remedy: "send a random text of 1 to \(Attempt.maximumBytes) bytes")
         }
         return invocation
+    }
+
+    private static func id(_ member: JSONScanner.Text?, named name: StaticString, in batch: Span<UInt8>) throws(Problem)
+        -> Invocation?
+    {
+        guard let member else { return nil }
+        guard let id = Invocation(text: member.bytes(in: batch)) else {
+            throw .malformed(
+                "'\(name)' is empty or too long",
+                remedy: "send an id of 1 to \(IdempotencyKey.maximumBytes) bytes, such as a UUID")
+        }
+        return id
     }
 
     func invocation(isUndoable: Bool) -> Invocation? {

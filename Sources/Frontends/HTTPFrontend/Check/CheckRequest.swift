@@ -4,20 +4,29 @@ import NIOHTTP1
 /// A reverse proxy's question about a visitor: a request for `/v1/check/{rule}` or `/v1/auth-request/{rule}`.
 ///
 /// Its method, the rest of its path, its query and most of its header fields are the visitor's. So they are not
-/// decoded, and cannot be invalid.
+/// decoded, and cannot be invalid. A visitor could also send `Millrace-Call`, and buy endless requests with one id. So
+/// that field counts only under the paths that end in `-once`, by which the proxy says that it sets the field.
 struct CheckRequest {
     let rule: String
     /// The status that refuses the visitor.
     let refusal: HTTPResponse.Status
     let fields: HTTPHeaders
+    private let hasID: Bool
 
     /// The header field with the proxy's token. `Authorization` is the visitor's.
     static let tokenField = "Millrace-Token"
 
     /// nginx takes any refusal other than 401 and 403 for an error.
-    private static let paths: [(prefix: String, refusal: HTTPResponse.Status)] = [
-        ("/v1/check/", .tooManyRequests), ("/v1/auth-request/", .forbidden),
+    private static let paths: [(prefix: String, refusal: HTTPResponse.Status, hasID: Bool)] = [
+        ("/v1/check/", .tooManyRequests, false), ("/v1/auth-request/", .forbidden, false),
+        ("/v1/check-once/", .tooManyRequests, true), ("/v1/auth-request-once/", .forbidden, true),
     ]
+
+    /// The proxy's id of the visitor's request; nil unless it has given just one.
+    var id: String? {
+        let values: [String] = hasID ? fields[HTTPField.Name.call.rawName] : []
+        return values.count == 1 ? values[0] : nil
+    }
 
     /// Nil if the request is for another path.
     init?(_ head: HTTPRequestHead) { self.init(target: head.uri, fields: head.headers) }
@@ -37,7 +46,7 @@ struct CheckRequest {
             $0 != UInt8(ascii: "/") && $0 != UInt8(ascii: "?")
         }
         rule = String(decoding: name, as: UTF8.self)
-        refusal = path.refusal
+        (refusal, hasID) = (path.refusal, path.hasID)
         self.fields = fields()
     }
 }

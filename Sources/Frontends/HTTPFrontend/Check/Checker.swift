@@ -81,7 +81,13 @@ final class Checker: Sendable {
         let answer = DecisionAnswer(
             rule: request.rule, bucket: bucket, hasLegacyHeaders: acquirer.hasLegacyHeaders,
             visitorRefusal: request.refusal)
-        return acquirer.step(taking: 1, key: key, drift: directory.drift, answer: answer)
+        // A call with an id keeps its turn when its visitor leaves, and no proxy would undo it.
+        guard directory.isMetered(bucket), bucket.maximumWait == 0, let id = request.id,
+            let given = Invocation(ofProxy: id, for: bucket.id)
+        else { return acquirer.step(taking: 1, key: key, drift: directory.drift, answer: answer) }
+        return acquirer.step(
+            taking: 1, key: key, drift: directory.drift, answer: answer, by: given.used(by: directory) { _ in true },
+            note: directory.hasJournal(bucket) ? given.note() : nil)
     }
 
     /// The proxy's token; nil if the node knows none of those in the request.

@@ -318,9 +318,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         case .decided(let decision, let answer):
             write(answer.text(decision, form: form(of: request), date: date.now))
         case .undecided(let pending, let answer) where pending.maximumWait == 0:
-            asked = (answer, form(of: request))
-            repeatable = request.invocation == nil ? nil : request
-            mailbox.submit(pending, for: self)
+            submit(pending, of: request, for: answer)
         case .permits(let resolved): decide(resolved, of: request, context)
         case .undecided, nil:
             // Nothing has been spent, so it may be decided again.
@@ -329,21 +327,26 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     private func decide(_ resolved: ResolvedCall, of request: PlainRequest, _ context: ChannelHandlerContext) {
-        switch try? router.acquirer.begin(resolved, by: request.invocation) {
+        switch try? router.acquirer.begin(resolved) {
         case .answered(let answer) where answer.decision.outcome != .unavailable:
             write(resolved.reply(to: answer).text(form: form(of: request), date: date.now))
         case .pending(let pending):
-            (asked, permits) = ((resolved.parts[0].answer, form(of: request)), resolved)
-            repeatable = request.invocation == nil ? nil : request
-            mailbox.submit(pending, for: self)
+            permits = resolved
+            submit(pending, of: request, for: resolved.parts[0].answer)
         case .answered, nil: passWhole(request, context)
         }
     }
 
-    private func form(of request: PlainRequest) -> ResponseText.Form {
-        ResponseText.Form(
-            accept: request.accept, hasBody: request.head.method != .HEAD,
-            leader: request.invocation == nil ? nil : leader())
+    private func submit(_ pending: PendingRequest, of request: PlainRequest, for answer: DecisionAnswer) {
+        let hasID: Bool = pending.idempotencyKey != nil
+        // A visitor may see the answer to a proxy.
+        asked = (answer, form(of: request, leader: hasID && request.check == nil ? leader() : nil))
+        repeatable = hasID ? request : nil
+        mailbox.submit(pending, for: self)
+    }
+
+    private func form(of request: PlainRequest, leader: KnownLeader? = nil) -> ResponseText.Form {
+        ResponseText.Form(accept: request.accept, hasBody: request.head.method != .HEAD, leader: leader)
     }
 
     private func passWhole(_ request: PlainRequest, _ context: ChannelHandlerContext) {

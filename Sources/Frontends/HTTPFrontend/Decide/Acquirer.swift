@@ -57,7 +57,7 @@ struct Acquirer: Sendable {
     private func acquire(_ resolved: ResolvedCall, for head: some CallHead, client channel: any Channel) async throws
         -> Response
     {
-        var answer: Call.Answer = await self.answer(to: try begin(resolved, by: head.invocation(isUndoable: true)))
+        var answer: Call.Answer = await self.answer(to: try begin(resolved))
         if let cause = answer.decision.cause { throw Acquirer.problem(cause) }
         // Only the repeat of a call without permits can have a turn.
         answer.decision = try await waitForTurn(answer.decision, client: channel)
@@ -65,23 +65,14 @@ struct Acquirer: Sendable {
     }
 
     /// Decides a call for several permits from the table if possible, without suspension.
-    func begin(_ resolved: ResolvedCall, by invocation: Invocation?) throws(Problem) -> Submission {
-        let call = Call(taking: resolved.permits, describesAll: resolved.wantsDetails)
-        return try begin(call.made(by: invocation, note: note(for: resolved, by: invocation)))
+    func begin(_ resolved: ResolvedCall) throws(Problem) -> Submission {
+        try begin(
+            resolved.named(Call(taking: resolved.permits, describesAll: resolved.wantsDetails), in: path.directory))
     }
 
-    /// The same call with its caller's idempotency key and labels.
-    func name(_ call: Call, of resolved: ResolvedCall, by invocation: Invocation?) throws(Problem) -> Call {
-        if invocation == nil, resolved.labels != nil { throw .labelsWithoutKey }
-        return call.made(by: invocation, note: note(for: resolved, by: invocation))
-    }
-
-    /// What a call's lines in the journal say; nil if none of its rules has a journal.
-    func note(for resolved: ResolvedCall, by invocation: Invocation?) -> CallNote? {
-        guard let invocation, let directory = path.directory,
-            resolved.parts.contains(where: { directory.hasJournal($0.permit.bucket) })
-        else { return nil }
-        return invocation.note(with: resolved.labels)
+    func begin(_ checked: CheckedCall) throws(Problem) -> Submission {
+        guard let call = checked.call else { return .answered(Call.Answer(.admitted(limit: 0))) }
+        return try begin(call)
     }
 
     /// Submits a call, and waits for its answer.
@@ -94,7 +85,7 @@ struct Acquirer: Sendable {
         return path.submit(call, drift: directory.drift, now: path.clock())
     }
 
-    private func answer(to submission: Submission) async -> Call.Answer {
+    func answer(to submission: Submission) async -> Call.Answer {
         switch submission {
         case .answered(let answer): answer
         case .pending(let request): await pending.decide(request, by: handler)
@@ -117,10 +108,11 @@ struct Acquirer: Sendable {
         }
         if invocation == nil, request.labels != nil { throw .labelsWithoutKey }
         guard request.permits.isEmpty else {
-            return .permits(
-                try ResolvedCall(request, in: bytes) { permit throws(Problem) in
-                    try part(permit, priority: request.priority, in: bytes)
-                })
+            var resolved = try ResolvedCall(request, in: bytes) { permit throws(Problem) in
+                try part(permit, priority: request.priority, in: bytes)
+            }
+            try resolved.identify(as: invocation, in: path.directory)
+            return .permits(resolved)
         }
         var (bucket, directory, answer) = try resolve(request, priority: request.priority, in: bytes)
         if let waitMs = request.waitMs, bucket.mayWait {
@@ -131,13 +123,15 @@ struct Acquirer: Sendable {
             try patience?.check(delay: bucket.maximumWait)
         }
         var note: CallNote?
-        if let invocation, request.cost > 0 {
-            if directory.hasJournal(bucket) { note = invocation.note(with: request.labels) }
+        let used: Invocation? = request.cost > 0 ? invocation?.used(by: directory) { $0.isMetered(bucket) } : nil
+        if let used {
+            if directory.hasJournal(bucket) { note = used.note(with: request.labels) }
             do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch { throw .forbidden(error) }
+            answer.isRemembered = used.key.isAutomatic
         }
         return step(
-            taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer,
-            by: invocation, note: note)
+            taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer, by: used,
+            note: note)
     }
 
     /// Takes tokens of the answer's bucket from the table, or says what to ask its owner.

@@ -5,7 +5,7 @@ protocol CallHead: Sendable {
     /// Whether a refusal is a problem document.
     var acceptsProblem: Bool { get }
 
-    /// Which call it is; nil without an idempotency key. Only a call that `isUndoable` has an attempt.
+    /// Which call it is; nil without an id. Only a call that `isUndoable` has an attempt.
     func invocation(isUndoable: Bool) throws(Problem) -> Invocation?
 
     /// Nil if the caller does not say.
@@ -24,7 +24,7 @@ extension HTTPRequest: CallHead {
     var acceptsProblem: Bool { Problem.isAccepted(by: self) }
 
     func invocation(isUndoable: Bool) throws(Problem) -> Invocation? {
-        isUndoable ? try Invocation(undoable: self) : try Invocation(of: self)
+        try Invocation(ofCall: self, isUndoable: isUndoable)
     }
 
     func patience() throws(Problem) -> Patience? { try Patience(of: self) }

@@ -32,7 +32,7 @@ struct CallRoute: Sendable {
         -> Response
     {
         if let checked = try check(kind, of: reservation, head, body) {
-            return try await checked.wording(acquirer.submit(checked.call)).response(to: head)
+            return try await checked.wording(acquirer.answer(to: acquirer.begin(checked))).response(to: head)
         }
         if kind == .charge { throw try await Charger(acquirer: acquirer).excess(in: body) }
         return try await acquirer.respond(to: head, body, client: channel)
@@ -46,8 +46,8 @@ struct CallRoute: Sendable {
         case .acquire: nil
         case .reserve: try Reserver(acquirer: acquirer).reserve(body, for: head, from: address)
         case .charge: try Charger(acquirer: acquirer).charge(body, for: head)
-        case .commit: try Reserver.commit(reservation, body, for: head)
-        case .cancel: try Reserver.settle(reservation, actual: .all(0), for: head)
+        case .commit: try Reserver(acquirer: acquirer).commit(reservation, body, for: head)
+        case .cancel: try Reserver(acquirer: acquirer).settle(reservation, actual: .all(0), for: head)
         case .progress: try Reserver.progress(reservation, body)
         case .undo: try Undoer(acquirer: acquirer).undo(body, for: head)
         }

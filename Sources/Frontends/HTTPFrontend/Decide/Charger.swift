@@ -8,11 +8,14 @@ struct Charger: Sendable {
 
     /// Nil if no plan can owe so much. See ``excess(in:)``.
     func charge(_ body: ByteBuffer, for head: some CallHead) throws(Problem) -> CheckedCall? {
-        let resolved: ResolvedCall = try resolve(body)
-        let invocation: Invocation? = try head.invocation(isUndoable: false)
-        guard acquirer.path.directory?.rejectedCharge(among: resolved.permits) == nil else { return nil }
-        return CheckedCall(try acquirer.name(Charger.call(for: resolved), of: resolved, by: invocation)) {
-            answer throws(Problem) in
+        var resolved: ResolvedCall = try resolve(body)
+        let (invocation, directory): (Invocation?, RuleDirectory?) = (
+            try head.invocation(isUndoable: false), acquirer.path.directory
+        )
+        guard directory?.rejectedCharge(among: resolved.permits) == nil else { return nil }
+        try resolved.identify(as: invocation, in: directory)
+        return CheckedCall(resolved.named(Charger.call(for: resolved), in: directory)) {
+            [resolved] answer throws(Problem) in
             try decided(answer).decision.isAllowed ? receipt(of: resolved, answer) : refusal(of: resolved, answer)
         }
     }

@@ -4,9 +4,10 @@ import MillraceLimiterCore
 struct CheckedCall {
     typealias Wording = (Call.Answer) throws(Problem) -> Reply
 
-    let call: Call
+    /// Nil if there is nothing to ask.
+    let call: Call?
     /// Turns the call's answer into what its caller is told.
     let wording: Wording
 
-    init(_ call: Call, wording: @escaping Wording) { (self.call, self.wording) = (call, wording) }
+    init(_ call: Call?, wording: @escaping Wording) { (self.call, self.wording) = (call, wording) }
 }

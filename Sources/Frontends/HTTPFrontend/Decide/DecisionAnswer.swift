@@ -17,6 +17,8 @@ struct DecisionAnswer {
     var visitorRefusal: HTTPResponse.Status?
     /// Whether the body lists all limits of the key.
     var hasDetails: Bool = false
+    /// Whether the log keeps the call's automatic id if it passes, so that its client should release that.
+    var isRemembered: Bool = false
 
     /// What only the answer to a list of permits, a reservation or a charge has.
     struct Extras {
@@ -134,6 +136,7 @@ struct DecisionAnswer {
         if let reservation = extras?.reservation { body.add(#","id":"#, quoted: reservation) }
         if let fate = extras?.fate { body.add(#","ended":"#, quoted: "\(fate)") }
         writeCircumstances(decision, into: &body)
+        if isRemembered, decision.isAllowed { body.add(#","remembered":true"#) }
         if !decision.isAllowed, let permit = extras?.permit { body.add(#","permit":"#, Int64(permit)) }
         if let (name, json) = extras?.details ?? (hasDetails ? ("limits", limits(of: decision)) : nil) {
             body.add(",", quoted: name)

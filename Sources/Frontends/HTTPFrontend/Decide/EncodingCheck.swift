@@ -22,7 +22,7 @@ struct EncodingCheck {
     /// Empties the ids that the decoder may have changed, so that the request is refused.
     func clearDamagedIDs(of part: inout HTTPServerRequestPart) {
         guard !isValid, case .head(var head) = part else { return }
-        for name in [HTTPField.Name.idempotencyKey.rawName, HTTPField.Name.attempt.rawName]
+        for name in [HTTPField.Name.idempotencyKey, .call, .attempt].map(\.rawName)
         where head.headers[name].contains(where: { $0.unicodeScalars.contains("\u{FFFD}") }) {
             head.headers.replaceOrAdd(name: name, value: "")
         }

@@ -1,27 +1,71 @@
 import HTTPTypes
+import MillraceBasics
 import MillraceLimiterCore
 
-/// What a request's header says about which call it is: its `Idempotency-Key`, and perhaps its `Millrace-Attempt`.
+/// What a request's header says about which call it is: its `Idempotency-Key` or its `Millrace-Call`, and perhaps its
+/// `Millrace-Attempt`.
 struct Invocation {
-    let key: IdempotencyKey
+    /// Where its id comes from.
+    enum Origin {
+        case caller
+        /// A client has drawn it. Only a meter uses it.
+        case automatic
+        /// The same, but it has also come as the idempotency key, so any rule uses it.
+        case insisted
+    }
+
+    private(set) var key: IdempotencyKey
     /// The key as its caller has written it, for the journal.
     private let text: [UInt8]
     var attempt: Attempt?
+    private(set) var origin: Origin = .caller
 
-    /// The invocation of a call that cannot be undone; nil without a key. Never ask this of a proxy's check: its fields
-    /// are a visitor's.
-    init?(of head: HTTPRequest) throws(Problem) {
+    /// The invocation of a change of keys; nil without an idempotency key. Never ask this of a proxy's check: its
+    /// fields are a visitor's.
+    init?(of head: HTTPRequest, field name: HTTPField.Name = .idempotencyKey) throws(Problem) {
         let remedy: String = "send one id of 1 to \(IdempotencyKey.maximumBytes) bytes, such as a UUID"
-        guard let found = try Self.value(of: .idempotencyKey, in: head, remedy: remedy, Invocation.init(field:))
-        else { return nil }
+        guard let found = try Self.value(of: name, in: head, remedy: remedy, Invocation.init(field:)) else {
+            return nil
+        }
         self = found
     }
 
-    /// The same for an acquire, a reservation or their undo, which may name an attempt.
-    init?(undoable head: HTTPRequest) throws(Problem) {
-        try self.init(of: head)
+    /// The same for a call for tokens. Only one that `isUndoable` has an attempt.
+    init?(ofCall head: HTTPRequest, isUndoable: Bool) throws(Problem) {
         let remedy: String = "send one random text of 1 to \(Attempt.maximumBytes) bytes with all attempts of a call"
-        attempt = try Self.value(of: .attempt, in: head, remedy: remedy) { Attempt($0) }
+        let (chosen, automatic): (Invocation?, Invocation?) = try (Self(of: head), Self(of: head, field: .call))
+        let attempt: Attempt? =
+            isUndoable && (chosen ?? automatic) != nil
+            ? try Self.value(of: .attempt, in: head, remedy: remedy) { Attempt($0) } : nil
+        self.init(chosen: chosen, automatic: automatic, attempt: attempt)
+        if !isUndoable { self.attempt = nil }
+    }
+
+    /// Joins what a call's fields say. Its caller's own key wins over another automatic id.
+    init?(chosen: Invocation?, automatic: Invocation?, attempt: Attempt?) {
+        guard let named = chosen ?? automatic else { return nil }
+        self = named
+        if automatic?.key == key { origin = chosen == nil ? .automatic : .insisted }
+        self.attempt = attempt ?? (origin == .caller ? nil : .only)
+    }
+
+    /// The id that a proxy has given its request. The request may be checked under several rules, and counts in each.
+    init?(ofProxy field: String, for bucket: BucketID) {
+        self.init(field: field)
+        var scoped = ByteWriter()
+        key.encode(into: &scoped)
+        scoped.write(bucket)
+        let bytes: [UInt8] = scoped.bytes
+        (key, origin) = (IdempotencyKey(bytes.span.bytes)!, .automatic)
+    }
+
+    /// What a call for these keys takes to the log; nil if its automatic id is ignored.
+    func used(by directory: RuleDirectory?, isMetered: (RuleDirectory) -> Bool) -> Invocation? {
+        guard origin != .caller else { return self }
+        guard let directory, origin == .insisted || isMetered(directory) else { return nil }
+        var used: Invocation = self
+        if directory.hasAutomaticIDs { used.key = key.automatic }
+        return used
     }
 
     /// The key in a field's value. Parameters are part of it, or `"Dune";page=1` and `"Dune";page=2` would be billed
@@ -57,6 +101,7 @@ struct Invocation {
 
 extension HTTPField.Name {
     static let idempotencyKey = HTTPField.Name("Idempotency-Key")!
+    static let call = HTTPField.Name("Millrace-Call")!
     static let attempt = HTTPField.Name("Millrace-Attempt")!
     static let replayed = HTTPField.Name("Idempotent-Replayed")!
 }

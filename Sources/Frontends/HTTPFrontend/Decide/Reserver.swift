@@ -10,12 +10,13 @@ struct Reserver: Sendable {
     // MARK: Reserving
 
     func reserve(_ body: ByteBuffer, for head: some CallHead, from address: String) throws(Problem) -> CheckedCall {
-        let (resolved, ttl, billsProgress) = try resolve(body)
+        let (found, ttl, billsProgress) = try resolve(body)
+        var resolved: ResolvedCall = found
+        try resolved.identify(as: head.invocation(isUndoable: true), in: acquirer.path.directory)
         let id: UInt64 = .random(in: 1 ... .max)
         let call = Call(reserving: resolved.permits, id: id, life: ttl * 1_000_000, from: address)
             .billingProgress(billsProgress)
-        let named: Call = try acquirer.name(call, of: resolved, by: head.invocation(isUndoable: true))
-        return CheckedCall(named) { answer throws(Problem) in
+        return CheckedCall(resolved.named(call, in: acquirer.path.directory)) { [resolved] answer throws(Problem) in
             let decision: Decision = answer.decision
             if decision.cause == .overloaded {
                 throw Problem.unavailable(
@@ -96,14 +97,17 @@ struct Reserver: Sendable {
     // MARK: Settling
 
     /// Ends a reservation of which `actual` tokens were used. The others go back.
-    static func commit(_ id: String, _ body: ByteBuffer, for head: some CallHead) throws(Problem) -> CheckedCall {
-        try settle(id, actual: costs(in: body, field: "actual"), for: head)
+    func commit(_ id: String, _ body: ByteBuffer, for head: some CallHead) throws(Problem) -> CheckedCall {
+        try settle(id, actual: Reserver.costs(in: body, field: "actual"), for: head)
     }
 
-    static func settle(_ id: String, actual: ActualCosts, for head: some CallHead) throws(Problem) -> CheckedCall {
-        let invocation: Invocation? = try head.invocation(isUndoable: false)
-        return CheckedCall(Call(ending: try number(id), actual: actual).made(by: invocation)) {
-            answer throws(Problem) in try reply(to: answer, endOf: id, actual: actual)
+    /// It needs the log under any rule, so it uses an automatic id too.
+    func settle(_ id: String, actual: ActualCosts, for head: some CallHead) throws(Problem) -> CheckedCall {
+        let invocation: Invocation? = try head.invocation(isUndoable: false)?.used(by: acquirer.path.directory) { _ in
+            true
+        }
+        return CheckedCall(Call(ending: try Reserver.number(id), actual: actual).made(by: invocation)) {
+            answer throws(Problem) in try Reserver.reply(to: answer, endOf: id, actual: actual)
         }
     }
 

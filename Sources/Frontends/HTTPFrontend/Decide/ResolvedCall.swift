@@ -15,6 +15,8 @@ struct ResolvedCall {
     let isList: Bool
     let wantsDetails: Bool
     let labels: [CallNote.Label]?
+    /// What it takes to the log. See ``identify(as:in:)``.
+    private(set) var invocation: Invocation?
 
     /// Resolves each permit of a request, or else its one key.
     init(_ request: AcquireBody, in bytes: Span<UInt8>, resolve: (AcquireBody) throws(Problem) -> Part) throws(Problem)
@@ -29,6 +31,20 @@ struct ResolvedCall {
     }
 
     var permits: [JointCall.Permit] { parts.map(\.permit) }
+
+    /// Gives it its caller's id, unless that is an automatic one which its rules ignore.
+    mutating func identify(as given: Invocation?, in directory: RuleDirectory?) throws(Problem) {
+        if given == nil, labels != nil { throw .labelsWithoutKey }
+        invocation = given?.used(by: directory) { [permits] in $0.isMetered(permits) }
+        guard invocation?.key.isAutomatic == true else { return }
+        for i in parts.indices { parts[i].answer.isRemembered = true }
+    }
+
+    /// The same call with its id, and with what its lines in the journal say.
+    func named(_ call: Call, in directory: RuleDirectory?) -> Call {
+        let hasJournal: Bool = invocation != nil && parts.contains { directory?.hasJournal($0.permit.bucket) == true }
+        return call.made(by: invocation, note: hasJournal ? invocation?.note(with: labels) : nil)
+    }
 
     /// The same problem, which names the permit that has caused it.
     func problem(_ problem: Problem, ofPermit place: Int) -> Problem {

@@ -17,7 +17,8 @@ extension Acquirer {
         do {
             return try await respond(self)
         } catch let problem as Problem where problem.status == .unprocessableContent {
-            guard try head.invocation(isUndoable: false) != nil else { throw problem }
+            // A client that has drawn the id undoes its earlier attempts.
+            guard let id = try head.invocation(isUndoable: false), id.origin != .automatic else { throw problem }
             var recalling: Acquirer = self
             recalling.findsOnlyRepeats = true
             do {

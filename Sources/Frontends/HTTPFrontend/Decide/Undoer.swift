@@ -11,11 +11,17 @@ struct Undoer: Sendable {
         guard let invocation, let attempt = invocation.attempt else {
             throw .malformed(
                 "the undo lacks '\(invocation == nil ? HTTPField.Name.idempotencyKey : .attempt)'",
-                remedy: "send 'Idempotency-Key' and 'Millrace-Attempt' with the call, and the same two with its undo")
+                remedy: "send 'Idempotency-Key' and 'Millrace-Attempt' with the call, and the same two with its undo, "
+                    + "or else 'Millrace-Call' with both")
         }
-        let resolved: ResolvedCall = try resolve(body)
-        let call = Call(undoing: resolved.permits, key: invocation.key, attempt: attempt)
-        return CheckedCall(call.noted(acquirer.note(for: resolved, by: invocation))) { answer throws(Problem) in
+        var resolved: ResolvedCall = try resolve(body)
+        try resolved.identify(as: invocation, in: acquirer.path.directory)
+        // Its call has not used the id either.
+        guard let used = resolved.invocation else {
+            return CheckedCall(nil) { _ in .json(ByteBuffer(string: Undoer.json(.unknown)), isReplayed: false) }
+        }
+        let call = Call(undoing: resolved.permits, key: used.key, attempt: attempt)
+        return CheckedCall(resolved.named(call, in: acquirer.path.directory)) { answer throws(Problem) in
             if answer.decision.isConflict { throw .reusedKey }
             guard let outcome = answer.joint?.undo else { throw .unconfirmed("the undo", cause: answer.decision.cause) }
             return .json(ByteBuffer(string: Undoer.json(outcome)), isReplayed: false)

@@ -18,6 +18,7 @@ struct PlainRequest {
     private(set) var authorization: String?
     private(set) var invocation: Invocation?
     private(set) var patience: Patience?
+    private var automatic: Invocation?
     private var attempt: Attempt?
     private(set) var accept: String?
     private var length: Int?
@@ -33,7 +34,7 @@ struct PlainRequest {
         guard isAcquire || check != nil else { return nil }
         self.head = head
         for (name, value) in head.headers where !read(name, value) { return nil }
-        invocation?.attempt = attempt
+        invocation = Invocation(chosen: invocation, automatic: automatic, attempt: attempt)
         guard isAcquire ? length ?? .max <= PlainRequest.maximumBytes : length ?? 0 == 0 else { return nil }
     }
 
@@ -50,6 +51,8 @@ struct PlainRequest {
         case 7: return !name.isField("upgrade")
         case 10 where name.isField("connection"): return value.isField("keep-alive")
         case 13 where name.isField("authorization"): return PlainRequest.set(&authorization, value)
+        case 13 where check == nil && name.isField("millrace-call"):
+            return value.isIntact && PlainRequest.set(&automatic, Invocation(field: value))
         case 14 where name.isField("content-length"): return PlainRequest.set(&length, Int(value))
         case 15 where check == nil && name.isField("idempotency-key"):
             return value.isIntact && PlainRequest.set(&invocation, Invocation(field: value))

@@ -5,6 +5,8 @@ enum Route: String, CaseIterable {
     case acquire = "/v1/acquire"
     case check = "/v1/check/{rule}"
     case authRequest = "/v1/auth-request/{rule}"
+    case checkOnce = "/v1/check-once/{rule}"
+    case authRequestOnce = "/v1/auth-request-once/{rule}"
     case reserve = "/v1/reserve"
     case commit = "/v1/reserve/{id}/commit"
     case cancel = "/v1/reserve/{id}/cancel"
@@ -73,7 +75,7 @@ enum Route: String, CaseIterable {
             .queriedKeyGrant:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
-        case .check, .authRequest: [.get]
+        case .check, .authRequest, .checkOnce, .authRequestOnce: [.get]
         case .rules: [.get, .put, .post]
         case .rule, .key, .queriedKey: [.get, .put, .delete]
         case .member, .slot, .reader: [.put, .delete]

@@ -8,7 +8,7 @@ extension RuleReader {
         var overage: Int64?
         var blockFor: Int64?
         var planHeader: String?
-        var rememberIdsFor: Int64
+        var rememberIdsFor: Int64?
     }
 
     /// Nil after a problem. `limit` is the rule's own.
@@ -20,15 +20,15 @@ extension RuleReader {
             duration($0, path: path, name: "blockFor", range: Rule.blockTimes)
         }
         let header: String?? = fields["planFrom"].map { planHeader($0, path: path) }
-        let life: Int64? =
-            fields["rememberIdsFor"].map {
-                duration($0, path: path, name: "rememberIdsFor", range: IdempotencyKey.lives)
-            } ?? IdempotencyKey.defaultLife
-        guard let quotas, let plans, let life, overage != .some(nil), blockFor != .some(nil), header != .some(nil)
-        else { return nil }
+        let life: Int64?? = fields["rememberIdsFor"].map {
+            duration($0, path: path, name: "rememberIdsFor", range: IdempotencyKey.lives)
+        }
+        guard let quotas, let plans, ![overage, blockFor, life].contains(.some(nil)), header != .some(nil) else {
+            return nil
+        }
         return AccountParts(
             quotas: quotas, plans: plans, overage: overage ?? nil, blockFor: blockFor ?? nil, planHeader: header ?? nil,
-            rememberIdsFor: life)
+            rememberIdsFor: life ?? nil)
     }
 
     private mutating func overage(_ node: Document, path: String) -> Int64? {

@@ -17,8 +17,7 @@ package struct RuleReader {
         [
             "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
             "concurrency", "lease", "weights", "tries", "key", "quota", "overage", "plans", "planFrom", "blockFor",
-            "methods",
-            "rememberIdsFor", "countedBy",
+            "methods", "rememberIdsFor", "countedBy", "lend",
         ] + bookkeepingFields
 
     package init(file: String) { self.file = file }
@@ -101,6 +100,7 @@ package struct RuleReader {
         let onLimit = onLimit(fields["onLimit"], path: path)
         let onIsolation = onIsolation(fields["onIsolation"], path: path)
         let exact = flag(fields["exact"], path: path, name: "exact")
+        let lends: Bool? = flag(fields["lend"], path: path, name: "lend")
         let shadow = flag(fields["shadow"], path: path, name: "shadow")
         let reserve =
             fields["reserveForCritical"].map {
@@ -116,7 +116,7 @@ package struct RuleReader {
         let bookkeeping: Bookkeeping? = bookkeeping(fields, beside: accounts, path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
             let concurrency, let keySource, let isSecret, let visitors, let accounts, let countedBy, let bookkeeping,
-            tries != .some(nil)
+            let lends, tries != .some(nil)
         else {
             return nil
         }
@@ -131,7 +131,7 @@ package struct RuleReader {
             ).keyed(by: keySource, visitors: visitors).with(
                 quotas: accounts.quotas, plans: accounts.plans, overage: accounts.overage, blockFor: accounts.blockFor,
                 planHeader: accounts.planHeader
-            ).rememberingIds(for: accounts.rememberIdsFor).counted(by: countedBy).keeping(bookkeeping)
+            ).rememberingIds(for: accounts.rememberIdsFor).counted(by: countedBy).keeping(bookkeeping).lending(lends)
             if rule.needsLog, let warning = rule.shortBurstWarning { warn(node.position, warning) }
             return isSecret ? rule.withSecretKeys : rule
         } catch {

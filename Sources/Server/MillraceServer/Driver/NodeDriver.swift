@@ -93,6 +93,8 @@ final class NodeDriver: @unchecked Sendable {
     /// Empty, and kept for its memory. Nil while it is in use.
     private var spareOutputs: Outputs?
     private var clockJump = ClockJump()
+    /// When it last ticked, or read its inbox.
+    private var lastAwake: ClockTime?
     private var watchdog: DiskWatchdog
     private var observer: NodeObserver
     private var recorder: NodeRecorder
@@ -220,6 +222,14 @@ final class NodeDriver: @unchecked Sendable {
         ticker.set(on: loop, otherTimer: transport.nextPulse) { [weak self] in self?.tick() }
     }
 
+    /// Reads the clock, and tells the runtime how long the node has stood still.
+    private func resume() -> ClockTime {
+        let now = SystemClock.now()
+        runtime.resume(after: now - (lastAwake ?? now), now: now)
+        lastAwake = now
+        return now
+    }
+
     private func tick() {
         defer { setTicker() }
         var due = ticker.fired(at: loop.now)
@@ -228,7 +238,7 @@ final class NodeDriver: @unchecked Sendable {
             inbox.withLock { $0.gate.release() }
             readInbox()
         }
-        let now = SystemClock.now()
+        let now: ClockTime = resume()
         if let step = clockJump.step(now: now, wall: SystemClock.wall()) {
             logger.warning(
                 "the wall clock and the monotonic clock have drifted apart suddenly: giving up all ranges and allowances",
@@ -241,6 +251,7 @@ final class NodeDriver: @unchecked Sendable {
         if axesFile.hasFailed { runtime.couldNotSaveAxes() }
         watchForCluster()
         runtime.abandon(turns: path.takeAbandonedTurns())
+        runtime.release(path.takeReleasedIDs(), now: now)
         repeat {
             runtime.tick(now: now)
             finish(now)
@@ -343,7 +354,7 @@ final class NodeDriver: @unchecked Sendable {
             return
         }
         // Read the clock after the requests, so that no decision has an earlier time than its request.
-        let now = SystemClock.now()
+        let now: ClockTime = resume()
         watchdog.finish(durable)
         runtime.written(durable, now: now)
         for (requests, sink, since, isForLog) in passed ?? [] {

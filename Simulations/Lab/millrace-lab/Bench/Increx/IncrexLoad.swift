@@ -32,7 +32,7 @@ enum IncrexLoad: String, CaseIterable, ExpressibleByArgument {
         case .quota: "quota: 10000/month"
         case .both, .ids, .http: "rate: 10/s, quota: 10000/month"
         case .plans: "rate: 10/min, plans: {pro: {rate: 100/min}}"
-        case .busy: "rate: 10000000/s, quota: 1000000000000/month"
+        case .busy: "rate: 10000000/s, quota: 1000000000000/month, lend: true"
         case .flood: "rate: 1000/s, quota: 1000000000/month"
         }
     }

@@ -39,7 +39,7 @@ enum Pile: String, CaseIterable, ExpressibleByArgument {
         case .waiting:
             "{name: pile, rate: 10/s, burst: 1, onLimit: {delay: 1h}, countedBy: log}, "
                 + "{name: owned, rate: 10/s, burst: 1, onLimit: {delay: 1h}}"
-        case .loans: "{name: pile, rate: 100000/min, quota: 1000000/month}"
+        case .loans: "{name: pile, rate: 100000/min, quota: 1000000/month, lend: true}"
         case .notices, .erasures: "{name: pile, quota: 1/month, notifyAt: [80%, 100%]}"
         case .ends, .clock, .forgetting:
             "{name: pile, rate: 10/day, quota: 10/month, plans: {pro: {rate: 100/day, quota: 100/month}}}"
