@@ -47,7 +47,7 @@ package struct Workload: Codable, Equatable, Sendable {
             if let encoded { return try RuleTerms.rule(decoding: encoded) }
             let limit = try Limit(tokens: tokens, per: period, burst: burst)
             // Loans are where faults can do harm. Probes measure what users get by default.
-            let lends: Bool = BucketTerms(limit).isSlow && !isExact && !name.hasPrefix("probe-")
+            let lends: Bool = BucketTerms(limit).hasRareTokens && !isExact && !name.hasPrefix("probe-")
             return try Rule(
                 name: name, limit: limit,
                 onLimit: delay > 0 ? .delay(delay) : .reject, onIsolation: RuleTerms.isolation(onIsolation),

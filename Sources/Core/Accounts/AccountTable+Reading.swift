@@ -127,7 +127,7 @@ extension AccountTable {
     func lends(to request: borrowing AccountRequest, drift: DriftBound) -> Bool {
         guard case .rule(let rule, _) = request.limits, let policy = books.rules.policies[rule] else { return true }
         guard !policy.isMeter else { return false }
-        return !policy.hasSlowRates || ruling(on: copy request, drift: drift).answer.rate?.terms.isSlow != true
+        return !policy.hasSlowRates || ruling(on: copy request, drift: drift).answer.rate?.terms.hasRareTokens != true
     }
 
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.

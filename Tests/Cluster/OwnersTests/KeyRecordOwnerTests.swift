@@ -63,14 +63,14 @@ struct KeyRecordOwnerTests {
             }
         }
 
-        func ask(_ count: UInt32, purpose: Purpose = .take) {
+        func ask(_ count: UInt32) {
             number += 1
             var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
-            item.key = key
+            // Otherwise the bound of so slow a rate would not look ahead.
+            (item.key, item.want) = (key, 1)
             item.waiting = [
                 WaitingGroup(firstTicket: number << 16, count: count, time: 100 * second, maximumWait: 0)
             ]
-            item.waiting[0].purpose = purpose
             let report = Report(conversation: 1, number: number, verdictsSeen: seen, items: [item])
             let answer = owner.receive(report, from: NodeID(2), state: state, now: now)!
             self.count(answer.verdicts)
@@ -114,13 +114,6 @@ struct KeyRecordOwnerTests {
             for _ in 0..<3 { commit(proposals()) }
         }
 
-        /// Leaves 120 tokens used, and a bound above them.
-        func spendAndReturn() {
-            spend(121)
-            ask(1, purpose: .giveBack)
-            admitted = 120
-        }
-
         /// The proposals that have bounds, in the next three seconds. It stops at the first.
         func nextBounds() -> [Command] {
             for _ in 0..<60 {
@@ -136,7 +129,8 @@ struct KeyRecordOwnerTests {
 
     @Test func aBoundIsNotUsedWhileItsLoweringIsOnItsWay() throws {
         let bench = try Bench()
-        bench.spendAndReturn()
+        for _ in 0..<3 { bench.spend(40) }
+        bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
         #expect(bench.admitted == 120 && bench.covered > 120)
         let lowering = bench.nextBounds()
         bench.ask(1)
@@ -153,7 +147,8 @@ struct KeyRecordOwnerTests {
 
     @Test func aLostBatchIsRepeatedAsSoonAsTheNextOneIsApplied() throws {
         let bench = try Bench()
-        bench.spendAndReturn()
+        for _ in 0..<3 { bench.spend(40) }
+        bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
         #expect(!bench.nextBounds().isEmpty)
         bench.ask(1)
         bench.commit(bench.proposals(after: 10))

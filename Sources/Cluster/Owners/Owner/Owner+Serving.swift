@@ -100,6 +100,7 @@ extension Owner {
         for span in settled where hasKeptRate { tenures[range].takeBack(span, to: &bucket, axis: axis) }
         // Postponed requests have waited for these tokens, so they come first.
         if !settled.isEmpty { servePostponed(for: named, in: range, &bucket, state: state, now: now) }
+        if item.want > 0 { tenures[range].expectLoan(of: bucket, axis: axis) }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)

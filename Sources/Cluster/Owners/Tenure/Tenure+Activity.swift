@@ -14,6 +14,8 @@ struct Activity: BitwiseCopyable, Sendable {
     var previous: Int64 = 0
     /// When the last long allowance was lent.
     var lentAt = AxisTime.never
+    /// Whether a holder has asked for rare tokens, as it does if their rule lends. Only then does their spending count.
+    var isBorrowed: Bool = false
 
     private static let second: Int64 = 1_000_000_000
 
@@ -65,7 +67,15 @@ extension Tenure {
         let isSpending = before > axis && bucket.tat > before && bucket.terms.isSlow && canWatch(bucket.id)
         let isTooHigh = !bucket.isAwaited && bucket.record.isCoveredTooFar(spending: 0, axis: axis)
         guard let at = isSpending || isTooHigh ? watch(bucket.id, at: axis) : activities.find(bucket.id) else { return }
-        if !bucket.terms.logsEachToken { activities[at].add(bucket.tat - max(before, axis), at: axis) }
+        guard !bucket.terms.isExact, !bucket.terms.hasRareTokens || activities[at].isBorrowed else { return }
+        activities[at].add(bucket.tat - max(before, axis), at: axis)
+    }
+
+    /// Notes that a holder wants to borrow a bucket's tokens.
+    mutating func expectLoan(of bucket: OwnedBucket, axis: AxisTime) {
+        guard bucket.terms.hasRareTokens, canWatch(bucket.id) else { return }
+        let at: Int = watch(bucket.id, at: axis)
+        activities[at].isBorrowed = true
     }
 
     /// Lowers the bounds that are too far ahead for their keys' traffic, and forgets the keys that have gone quiet.

@@ -111,7 +111,7 @@ extension Tenure {
             terms.longestLookAhead <= quiet
             ? 0 : spending(of: bucket.id, at: axis) / 4 / terms.emissionInterval * terms.emissionInterval
         let ahead =
-            terms.logsEachToken
+            terms.isExact
             ? min(terms.tolerance / 50, quiet / 2)
             : min(
                 terms.longestLookAhead, max(quiet, busy),

@@ -83,10 +83,7 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
     }
 
     /// Whether a token takes over five seconds. Then a crash that cost a few tokens would cost minutes or hours.
-    package var isSlow: Bool { emissionInterval > 5_000_000_000 }
-
-    /// Whether the log covers no tokens ahead of a busy key's requests, however fast it spends.
-    package var logsEachToken: Bool { isExact || isSlow }
+    package var hasRareTokens: Bool { emissionInterval > 5_000_000_000 }
 
     /// Whether a caller's own ``Limit`` can have these terms. Other terms could share their ``identity``.
     var canBeOfCaller: Bool {

@@ -33,7 +33,7 @@ package final class AccountPolicy: Sendable {
     package let lendsQuotas: Bool
     /// See ``Rule/isMeter``. Only proposers may ask: the log lends what an entry wants.
     package let isMeter: Bool
-    /// Whether a key can have a rate that ``BucketTerms/isSlow``, and so is not lent.
+    /// Whether a key can have a rate that ``BucketTerms/hasRareTokens``, and so is not lent.
     package let hasSlowRates: Bool
     package let rememberIdsFor: Int64?
     package let name: String
@@ -89,7 +89,8 @@ package final class AccountPolicy: Sendable {
         (delaysCalls, journal) = (rule.onLimit != .reject, rule.journalPeriod?.counter)
         isMeter = rule.isMeter
         hasSlowRates =
-            !rule.lends && (tiers.compactMap(\.limit) + rule.overrides.map(\.limit)).contains { BucketTerms($0).isSlow }
+            !rule.lends
+            && (tiers.compactMap(\.limit) + rule.overrides.map(\.limit)).contains { BucketTerms($0).hasRareTokens }
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }

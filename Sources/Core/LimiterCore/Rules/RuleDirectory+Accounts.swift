@@ -58,7 +58,7 @@ extension RuleDirectory {
 
     /// Whether a token bucket is too slow to be lent.
     package func keepsTokens(of bucket: RequestedBucket) -> Bool {
-        bucket.terms.isSlow && rule(of: bucket)?.lends != true
+        bucket.terms.hasRareTokens && rule(of: bucket)?.lends != true
     }
 
     /// The place of a permit whose charge is an error, because no rate of its key could owe so much; nil if there is
