@@ -4,7 +4,7 @@ import { Client } from "../../../Sources/Client/JavaScript/src/index.js";
 /** @type {{ argv: string[], cpuUsage(): { user: number, system: number } }} */
 const process = Reflect.get(globalThis, "process");
 const [seconds, atOnce, prefix, customers, nodes = ""] = process.argv.slice(2);
-const client = new Client(nodes.split(","), { exactlyOnce: true });
+const client = new Client(nodes.split(","));
 
 /**
  * @param {string} start The beginning of the customers' names.

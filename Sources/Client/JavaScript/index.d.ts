@@ -4,8 +4,10 @@
  * A call is repeated at the next node until it has a verdict. It throws `Unavailable` if there is none in time, and
  * `InvalidCall` if the call is wrong. A refusal is not an error.
  *
- * An acquire or reservation with an id is billed only if you were told that it is allowed. If it ends otherwise and
- * may have counted, the client undoes it in the background.
+ * A rule with a quota of over a minute, `blockFor` or a journal is a *meter*, unless it says `lend: true`. Any other
+ * rule is a *guard*. An acquire under a meter is billed once if you were told that it is allowed. If it ends otherwise
+ * and may have counted, the client undoes it in the background. The same holds under any rule for reservations, and for
+ * acquires with `idempotencyKey`, `labels` or `exactlyOnce`.
  */
 export class Client {
   /** @param nodes The nodes' HTTP addresses, as `HOST:PORT` or as URLs. */
@@ -92,7 +94,7 @@ export class Client {
   /**
    * Commits the progress of open streams, and waits for all undos, commits and cancels that are under way, for up to
    * 3,000 ms by default. Call it before `process.exit`. It returns the number of those that no node has confirmed, and
-   * warns of them. They go on for as long as the process lives.
+   * warns of them. They go on for as long as the process lives. It also lets the cluster forget the finished calls.
    *
    * The client stays usable. The `progress` of those streams throws `InvalidCall` with the code "client-closed".
    */
@@ -104,7 +106,10 @@ export interface ClientOptions {
   token?: string | undefined;
   /** The cluster's own certificate authority: the content of its PEM file. With it, all nodes are called over TLS. */
   ca?: string | Uint8Array | undefined;
-  /** Gives each `acquire` an id, so that it counts once or is undone. Such a call needs the cluster's log. */
+  /**
+   * Makes each `acquire` count once or be undone under guards too, and on nodes before 0.6.0. Such a call needs the
+   * cluster's log. Meters need no setting, and `false` does not change them.
+   */
   exactlyOnce?: boolean | undefined;
   /** How long a call is repeated, beyond its `waitMs`. The default is 10,000. */
   timeoutMs?: number | undefined;
@@ -124,8 +129,8 @@ export interface ClientOptions {
 
 export interface CallOptions {
   /**
-   * Ends the call, which then throws the signal's reason. An acquire or reservation with an id is undone. Any other
-   * call that was under way may still count.
+   * Ends the call, which then throws the signal's reason. An acquire or reservation is undone as `Client` describes.
+   * Any other call that was under way may still count.
    */
   signal?: AbortSignal | undefined;
   /** Replaces the client's `timeoutMs`. */
@@ -162,7 +167,7 @@ export interface FailFastOption {
 export type Labels = Readonly<Record<string, string>>;
 
 export interface LabelsOption {
-  /** They go into the call's line of the rule's journal. A call with labels always gets an id. */
+  /** They go into the call's line of the rule's journal. A call with labels counts once under any rule. */
   labels?: Labels | undefined;
 }
 
@@ -329,7 +334,10 @@ export interface Decision {
 export interface UndoableDecision extends Decision {
   /**
    * Takes the call off the bill, within an hour: its tokens return to their window, and its credits come back. A rate
-   * gets nothing back. It throws `InvalidCall` if the call had no id.
+   * gets nothing back. The cluster remembers the call for as long as you keep the decision or this function.
+   *
+   * It throws `InvalidCall` for an admitted call under a guard, unless that had `exactlyOnce`, `idempotencyKey` or
+   * `labels`.
    */
   undo(options?: CallOptions): Promise<Undo>;
 }
@@ -584,7 +592,7 @@ export interface JournalLine {
   kind: string;
   rule?: string;
   key?: string;
-  /** The call's idempotency key. */
+  /** The call's idempotency key, or the id that its client has drawn. */
   id?: string;
   labels?: Labels;
   /** Who has made an operator's change. */
@@ -610,10 +618,16 @@ export interface JournalLine {
 /** The base of all errors of this package. */
 export class MillraceError extends Error {}
 
-/** No node gave a verdict in time. An acquire or reservation with an id is undone. Any other call may have counted. */
+/**
+ * No node gave a verdict in time. An acquire or reservation is undone as `Client` describes. Any other call may have
+ * counted.
+ */
 export class Unavailable extends MillraceError {
   constructor(message: string, idempotencyKey?: string);
-  /** The call's id, if it had one. Repeat the call with it later, and it counts once. */
+  /**
+   * The call's idempotency key. Repeat the call with it later, and it counts once. An acquire has none by default:
+   * under a meter, just call again.
+   */
   readonly idempotencyKey: string | undefined;
 }
 

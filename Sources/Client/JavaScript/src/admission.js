@@ -18,6 +18,9 @@ export class Admission {
   #request;
   #counts;
   #isUndone = false;
+  #isHandedOut = false;
+  /** @type {Promise<unknown> | undefined} */
+  #judging;
 
   /**
    * @param {object} request
@@ -44,14 +47,19 @@ export class Admission {
    * Undoes the call unless a response with this status counts.
    * @param {number} status
    */
-  async judge(status) {
+  judge(status) {
+    this.#judging = Promise.all([this.#judging, this.#judge(status)]);
+  }
+
+  /** @param {number} status */
+  async #judge(status) {
     if (!this.#counts || this.#isUndone) return;
     const verdict = this.#counts(status);
     // Without a promise, the undo is queued before the response leaves, so that a following `close` waits for it.
     if (!(typeof verdict === "boolean" ? verdict : await verdict)) this.undo();
   }
 
-  /** The visitor does not wait for this. A call without an id stays counted. */
+  /** The visitor does not wait for this. A call that the cluster does not remember stays counted. */
   undo() {
     this.#isUndone = true;
     this.close();
@@ -67,6 +75,17 @@ export class Admission {
     } catch (error) {
       warn(`a request stays counted, since its undo has failed: ${error}`);
     }
+  }
+
+  /** The application has the decision, and may undo it even after the request. Only a finalizer knows for how long. */
+  handOut() {
+    this.#isHandedOut = true;
+  }
+
+  /** The request has ended, and no further status will be judged. Releases its id, unless it may still be undone. */
+  async end() {
+    await this.#judging;
+    if (!this.#isHandedOut) receiptOf(this.decision)?.ticket?.releaseEarly();
   }
 
   /** No further limiter will see the request. If it is dispatched again, it counts again. */

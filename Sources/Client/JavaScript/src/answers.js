@@ -39,7 +39,7 @@ export function decisionOf(answer) {
     return { allowed: false, ...numbers, ...cause, detail, replayed: false, headers: {} };
   }
   // A refusal is a problem document, since only that names the violated policies.
-  const { id, type, title, status, "violated-policies": violatedPolicies, ...decision } = bodyOf(answer);
+  const { id, type, title, status, remembered, "violated-policies": violatedPolicies, ...decision } = bodyOf(answer);
   if (violatedPolicies) decision.violatedPolicies = violatedPolicies;
   if (decision.needsCredits) decision.detail = "the key needs credits";
   for (const each of [decision, ...(decision.permits ?? [])]) if (each.needsCredits) each.retryAfterMs = null;

@@ -1,5 +1,5 @@
 import { ClusterFull, Unavailable, warnOnce } from "./errors.js";
-import { pause } from "./signals.js";
+import { atMost, pause } from "./signals.js";
 
 /** The number of chores that may wait. */
 const LIMIT = 10_000;
@@ -22,10 +22,18 @@ const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [50, 4_000];
  * are repeated in the background until a node answers.
  */
 export class Backlog {
-  #warn = warnOnce();
+  #warn;
   /** Chores that a full cluster has refused wait apart, since it still takes others, such as commits. */
-  #noRoom = new Queue(this.#warn);
-  #others = new Queue(this.#warn, this.#noRoom);
+  #noRoom;
+  #others;
+
+  /** A quiet backlog never warns, and its pauses never keep the process alive. */
+  constructor({ isQuiet = false } = {}) {
+    const graceMs = isQuiet ? 0 : GRACE_MS;
+    this.#warn = isQuiet ? () => {} : warnOnce();
+    this.#noRoom = new Queue(this.#warn, graceMs);
+    this.#others = new Queue(this.#warn, graceMs, this.#noRoom);
+  }
 
   /** The number of chores that no node has confirmed yet. */
   get count() {
@@ -64,13 +72,16 @@ class Queue {
   #emptied = Promise.resolve();
   #hurry = new AbortController();
   #warn;
+  #graceMs;
   #noRoom;
 
   /**
    * @param {(message: string) => void} warn
+   * @param {number} graceMs
    * @param {Queue} [noRoom] It takes over the chores that a full cluster refuses.
    */
-  constructor(warn, noRoom) {
+  constructor(warn, graceMs, noRoom) {
+    this.#graceMs = graceMs;
     this.#warn = warn;
     this.#noRoom = noRoom;
   }
@@ -91,10 +102,8 @@ class Queue {
    * @type {(ms: number) => Promise<void>}
    */
   async drain(ms) {
-    const done = new AbortController();
     this.#hurry.abort();
-    await Promise.race([this.#emptied, pause(Math.min(ms, LIFETIME_MS), done.signal)]);
-    done.abort();
+    await atMost(Math.min(ms, LIFETIME_MS), this.#emptied);
   }
 
   async #work() {
@@ -112,7 +121,7 @@ class Queue {
       failures = done > 0 ? 0 : failures + 1;
       if (failures > 0) {
         const ms = Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);
-        await pause(ms, this.#hurry.signal, performance.now() + ms > this.#addedAt + GRACE_MS).catch(() => {
+        await pause(ms, this.#hurry.signal, performance.now() + ms > this.#addedAt + this.#graceMs).catch(() => {
           this.#hurry = new AbortController();
           failures = 1;
         });

@@ -9,7 +9,7 @@ const OF_A_RESERVATION = /^\/v1\/reserve\/([^/]+)\/(commit|cancel|progress)$/;
  * The call as an item of a batch, unless a batch takes no such call.
  * @type {(call: Invocation) => string | undefined}
  */
-export function entryOf({ path, text, idempotencyKey: key, receipt, waitMs }) {
+export function entryOf({ path, text, idempotencyKey: key, automaticId, receipt, waitMs }) {
   let entry = VERBS.get(path);
   if (entry === undefined) {
     const [, id, verb] = OF_A_RESERVATION.exec(path) ?? [];
@@ -18,10 +18,15 @@ export function entryOf({ path, text, idempotencyKey: key, receipt, waitMs }) {
   }
   // A node drops one pair of quotes around it.
   if (key !== undefined) entry += `,"idempotencyKey":${JSON.stringify(key[0] === '"' ? `"${key}"` : key)}`;
-  if (receipt) entry += `,"attempt":"${receipt.attempt}"`;
+  if (automaticId !== undefined) entry += `,"automaticId":"${automaticId}"`;
+  if (receipt?.attempt) entry += `,"attempt":"${receipt.attempt}"`;
   if (waitMs !== undefined) entry += ',"waitMs":0';
   return text ? `${entry},${text.slice(1)}` : `${entry}}`;
 }
+
+/** @type {(entries: string[], released: string[]) => string} */
+export const batchOf = (entries, released) =>
+  `{"calls":[${entries.join()}]${released.length > 0 ? `,"release":${JSON.stringify(released)}` : ""}}`;
 
 /**
  * A reply for each call. There is none if nothing has counted, and each call needs a request of its own.

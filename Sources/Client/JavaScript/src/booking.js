@@ -3,6 +3,7 @@
 /** @import { Receipt } from "./receipt.js" */
 import { bodyOf, chargeOf, decisionOf, reasonFor } from "./answers.js";
 import { ClusterFull, Refused } from "./errors.js";
+import { insisted } from "./ids.js";
 
 /**
  * `isShared` says that others may hold the reservation too, since the application has chosen its idempotency key.
@@ -15,6 +16,9 @@ import { ClusterFull, Refused } from "./errors.js";
  *
  * The ids of the commit, of its charges and of the cancel follow from the reservation's own. So each counts once, even
  * if another process repeats the reservation with its idempotency key and commits again.
+ *
+ * If the client has drawn the reservation's id, nobody else holds it. Then the ids of the commit and the cancel are
+ * automatic too, and are released with the reservation's when the end is confirmed.
  *
  * These calls go before others that wait for a place, since a reservation holds its tokens until it ends.
  */
@@ -38,6 +42,15 @@ export class Booking {
    * @type {Booking | null | undefined}
    */
   #successor;
+  /** Whether the cluster has taken its id as an automatic one. */
+  #isRemembered;
+  /** The number of commits and cancels that were sent. */
+  #endings = 0;
+  /**
+   * The answer to the commit or cancel whose id is released. It stands for the repeats, which no node would recognise.
+   * @type {Answer | undefined}
+   */
+  #released;
 
   /**
    * @param {Cluster} cluster
@@ -56,6 +69,8 @@ export class Booking {
     this.#labels = labels;
     this.#receipt = receipt;
     this.#isShared = isShared;
+    this.#isRemembered = !isShared && Boolean(answer.body.remembered);
+    receipt.admit(answer);
     // A node that was cut off has kept the reservation to itself.
     this.#node = this.decision.isolated ? answer.node : undefined;
   }
@@ -202,9 +217,20 @@ export class Booking {
   }
 
   /** @type {(step: "commit" | "cancel", body: object | undefined, options: Sending) => Promise<Answer>} */
-  #settle(step, body, options) {
+  async #settle(step, body, options) {
+    if (this.#released) return this.#released;
+    const id = `${step}-${this.id}`;
+    const identity = this.#isRemembered ? insisted(id) : { idempotencyKey: id };
     const call = { method: "POST", path: this.#pathOf(step), expects: ["returned"], body, node: this.#node };
-    return this.#cluster.ask({ ...call, idempotencyKey: `${step}-${this.id}`, lane: "first", ...options });
+    this.#endings++;
+    const answer = await this.#cluster.ask({ ...call, ...identity, lane: "first", ...options });
+    if (answer.status !== 200 || !this.#isRemembered) return answer;
+    this.#receipt.ticket?.release();
+    if (answer.isOnlyCopy && this.#endings === 1) {
+      this.#released = answer;
+      this.#cluster.releases.add(id);
+    }
+    return answer;
   }
 
   /**

@@ -17,9 +17,12 @@ import {
 } from "./encoding.js";
 import { Refused } from "./errors.js";
 import { Hold } from "./hold.js";
+import { identify } from "./ids.js";
+import { Kinds } from "./kinds.js";
 import { journal, notices, rows } from "./lists.js";
-import { Receipt, undoable } from "./receipt.js";
+import { isLook, Receipt, undoable } from "./receipt.js";
 import { Reservation, within } from "./reservation.js";
+import { atMost } from "./signals.js";
 import { Slot } from "./slot.js";
 
 /**
@@ -38,6 +41,7 @@ const CLOSE_MS = 3_000;
 export class Client {
   #cluster;
   #exactlyOnce;
+  #kinds = new Kinds();
 
   /**
    * @param {string | readonly string[]} nodes
@@ -52,12 +56,13 @@ export class Client {
   /** @type {API.Client["acquire"]} */
   async acquire(rule, key, options = {}) {
     const permit = { rule, key: checkKey(key) };
-    return this.#acquire(permit, permit, options);
+    return this.#acquire(permit, permit, rule, options);
   }
 
   /** @type {API.Client["acquireAll"]} */
   async acquireAll(permits, options = {}) {
-    return this.#acquire({ permits: checkPermits(permits) }, permits[0], options);
+    const rules = checkPermits(permits).map((permit) => permit.rule);
+    return this.#acquire({ permits }, permits[0], rules.join(), options);
   }
 
   /** @type {API.Client["reserve"]} */
@@ -221,7 +226,7 @@ export class Client {
     const { timeoutMs = CLOSE_MS, ...others } = checkOptions(options);
     checkNoOthers(others);
     checkTimeout("timeoutMs", timeoutMs);
-    const { backlog } = this.#cluster;
+    const { backlog, releases } = this.#cluster;
     const deadline = performance.now() + timeoutMs;
     Hold.interruptAll(backlog);
     do {
@@ -229,6 +234,7 @@ export class Client {
       // More streams may have begun during the wait.
       Hold.interruptAll(backlog);
     } while (backlog.count > 0 && performance.now() < deadline);
+    await atMost(Math.max(1, deadline - performance.now()), releases.flush());
     const left = backlog.count;
     if (left > 0) console.warn(`millrace-client: no node has confirmed ${left} calls, so the bill may differ`);
     return left;
@@ -237,15 +243,18 @@ export class Client {
   /**
    * @param {object} subject One permit, or a list of `permits`.
    * @param {API.Permit | undefined} permit The first one.
+   * @param {string} rules The names of all their rules.
    * @param {API.AcquireOptions} options
    * @returns {Promise<API.UndoableDecision>}
    */
-  async #acquire(subject, permit, options) {
+  async #acquire(subject, permit, rules, options) {
     const { signal, timeoutMs, waitMs, idempotencyKey, exactlyOnce, failFast, ...fields } = checkOptions(options);
-    const needsId = (exactlyOnce ?? this.#exactlyOnce) || fields.labels;
-    const id = idempotencyKey ?? (needsId ? crypto.randomUUID() : undefined);
     const body = { ...fields, ...subject };
-    const receipt = id === undefined ? undefined : new Receipt(this.#cluster, id, body);
+    const takes = !isLook(body);
+    const hasKey = Boolean((exactlyOnce ?? this.#exactlyOnce) || fields.labels || (idempotencyKey ?? null) !== null);
+    const receipt = takes || hasKey ? new Receipt(this.#cluster, identify(idempotencyKey, hasKey), body) : undefined;
+    const kind = takes && !hasKey ? this.#kinds.of(rules) : undefined;
+    receipt?.supersede();
     let answer;
     try {
       // Spreading objects here would cost each call some microseconds.
@@ -255,17 +264,23 @@ export class Client {
         expects: ["allowed"],
         body,
         receipt,
-        idempotencyKey: id,
+        idempotencyKey: receipt?.idempotencyKey,
+        automaticId: receipt?.automaticId,
+        isMetered: kind === "meter",
         waitMs,
         delayingRule: permit?.rule,
         signal,
         timeoutMs,
         failFast: failFast && permit,
       });
-      return undoable(decisionOf(answer), receipt);
     } finally {
-      if (answer?.status !== 200) receipt?.disown();
+      // A guard ignores the undo. It is still sent, since the rule may have become a meter.
+      if (answer?.status !== 200) receipt?.disown(kind === "guard" ? this.#cluster.precautions : undefined);
     }
+    const decision = decisionOf(answer);
+    if (decision.allowed) receipt?.admit(answer);
+    if (decision.allowed && takes && !hasKey) this.#kinds.learn(rules, answer.body);
+    return undoable(decision, hasKey || answer.body.remembered ? receipt : undefined, decision.allowed && takes);
   }
 
   /**
@@ -275,16 +290,17 @@ export class Client {
    * @returns {Promise<API.Reservation | API.Refusal>}
    */
   async #reserve(subject, permits, options) {
-    const { failFast, ...others } = checkOptions(options);
-    const { call, fields } = splitChange(others);
+    const { signal, timeoutMs, idempotencyKey, failFast, ...fields } = checkOptions(options);
+    const identity = identify(idempotencyKey, true);
     const body = { ...fields, onExpiry: fields.onExpiry ?? "progress", ...subject };
-    const receipt = new Receipt(this.#cluster, call.idempotencyKey, body);
-    const isShared = Boolean(options.idempotencyKey);
+    const receipt = new Receipt(this.#cluster, identity, body);
+    receipt.supersede();
+    const isShared = identity.automaticId === undefined;
     const terms = { labels: fields.labels && { ...fields.labels }, permits, receipt, isShared };
-    const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], receipt };
+    const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], receipt, signal, timeoutMs };
     let answer;
     try {
-      answer = await this.#cluster.ask({ ...request, ...call, failFast: failFast && permits[0] });
+      answer = await this.#cluster.ask({ ...request, ...identity, failFast: failFast && permits[0] });
     } finally {
       // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
       if (answer?.status !== 200 || answer.body.isolated) receipt.disown();

@@ -3,14 +3,15 @@
 /** @import { Receipt } from "./receipt.js" */
 /** @import { Attempt, Invocation, Reply } from "./requests.js" */
 import { Backlog } from "./backlog.js";
-import { entryOf } from "./batch.js";
+import { batchOf, entryOf } from "./batch.js";
 import { checkCount, checkNoOthers, checkTimeout } from "./encoding.js";
 import { InvalidCall, Overloaded, Unavailable } from "./errors.js";
 import { Joiner } from "./joiner.js";
 import { Health, Nodes } from "./nodes.js";
 import { Outage } from "./outage.js";
 import { Places } from "./places.js";
-import { patienceMs, prepare, sendAlone } from "./requests.js";
+import { Releases } from "./releases.js";
+import { patienceMs, prepare, requestTo, sendAlone } from "./requests.js";
 import { pause } from "./signals.js";
 import { Transport } from "./transport.js";
 import { hasVerdict, isFull, problemIn, unlessFull } from "./verdicts.js";
@@ -26,6 +27,8 @@ const HOUR_MS = 3_600_000;
 const [PLACES, JOINED_PLACES] = [64, 1_024];
 /** For how long the calls of a rule that has a delay are not joined. */
 const DELAY_MEMORY_MS = 60_000;
+/** A slower answer may be that of a proxy's own repeat, whose first copy is still in some network. */
+const PROMPT_MS = 250;
 
 /**
  * @typedef {object} Call
@@ -36,6 +39,8 @@ const DELAY_MEMORY_MS = 60_000;
  * @property {number} [waitMs] Goes into the body, or else the query. A repeat waits only for the rest of this time.
  * @property {string} [delayingRule] Without `waitMs`, this rule's `onLimit` may still let it wait for its turn.
  * @property {string} [idempotencyKey]
+ * @property {string} [automaticId] It needs no escapes in JSON or in a header field.
+ * @property {boolean} [isMetered] Its rule is known to use the automatic id.
  * @property {Receipt | undefined} [receipt] It has the body, and learns of the attempts that get no verdict.
  * @property {boolean} [once] It gets one attempt, and needs no place. `Backlog` repeats it.
  * @property {Node} [node] The only node that can answer.
@@ -53,6 +58,7 @@ const DELAY_MEMORY_MS = 60_000;
  * @property {string} [problem] The last part of a problem's type.
  * @property {Node} node
  * @property {Instant} sentAt When the attempt began that got this answer.
+ * @property {boolean} isOnlyCopy It is the prompt answer to the first attempt, so no other copy of the call can arrive.
  *
  * @typedef {{ steady: number, wall: number }} Instant
  */
@@ -60,6 +66,9 @@ const DELAY_MEMORY_MS = 60_000;
 /** Repeats a call, at one node after the other, until it has a verdict. */
 export class Cluster {
   backlog = new Backlog();
+  /** For undos that probably change nothing. Nobody waits for them. */
+  precautions = new Backlog({ isQuiet: true });
+  releases = new Releases((ids) => this.#release(ids));
   #nodes;
   #transport;
   #joiner;
@@ -93,7 +102,7 @@ export class Cluster {
     this.#transport = new Transport(token, ca);
     this.#nodes = new Nodes(addresses, ca !== undefined, (url) => this.#health(url));
     this.#share = Math.ceil(places / this.#nodes.count);
-    this.#joiner = new Joiner(this.#transport, this.#nodes, maxInFlight ?? JOINED_PLACES);
+    this.#joiner = new Joiner(this.#transport, this.#nodes, this.releases, maxInFlight ?? JOINED_PLACES);
   }
 
   /**
@@ -232,6 +241,7 @@ export class Cluster {
     const { call } = attempt;
     const { signal, receipt = { unanswered: 0 } } = call;
     receipt.unanswered++;
+    call.attempts = (call.attempts ?? 0) + 1;
     try {
       const reply = await (entry === undefined ? this.#sendAlone(attempt) : this.#joiner.join(attempt, entry));
       const { node, sentAt } = attempt;
@@ -250,7 +260,8 @@ export class Cluster {
       if (problem === undefined || isFull(problem)) this.#outage.noteVerdict();
       this.#nodes.note(node, Health.ready);
       if (reply.isFromLeader !== undefined) this.#nodes.noteLeader(node, reply.isFromLeader);
-      return { status, headers, body, problem, node, sentAt };
+      const isOnlyCopy = call.attempts === 1 && performance.now() - sentAt.steady < PROMPT_MS;
+      return { status, headers, body, problem, node, sentAt, isOnlyCopy };
     } catch (error) {
       const { node } = attempt;
       if (!node || wasNeverSent(error)) receipt.unanswered--;
@@ -298,6 +309,16 @@ export class Cluster {
     const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body: { rule, key, cost: 0 } };
     const attempt = { call: prepare(call), turn: this.#turn++, waitMs: 0, timeoutMs: this.#attemptTimeoutMs };
     return this.#attempt(attempt).catch(() => {});
+  }
+
+  /** @type {(ids: string[]) => Promise<unknown>} */
+  #release(ids) {
+    const node = this.#nodes.chooseWithoutChecks(this.#turn++, []);
+    return this.#transport.send(
+      node.url,
+      requestTo(node, "POST", "/v1/batch", batchOf([], ids)),
+      this.#attemptTimeoutMs,
+    );
   }
 
   /** @type {(url: URL) => Promise<number>} */

@@ -42,21 +42,31 @@ export function rateLimitFetch(client, options) {
     }
     const { decision, rejection, admission } = outcome;
     if (rejection) return withFields(new Response(rejection.body, { status: rejection.status }), outcome);
-    let status = 500;
+    if (!ignoresArguments(next)) admission?.handOut();
+    let [status, isWatched] = [500, false];
     try {
       const handle = () => next(/** @type {any} */ (decision));
       const response = withFields(await (enclosing ? enclosing.run(original, handle) : handle()), outcome);
       status = response.status;
-      return admission && options.countIf && response.body ? watched(response, admission, request.signal) : response;
+      if (!admission || !options.countIf || !response.body) return response;
+      isWatched = true;
+      return watched(response, admission, request.signal);
     } catch (thrown) {
       status = statusOf(thrown);
       throw thrown instanceof Response ? withFields(thrown, outcome) : thrown;
     } finally {
       admission?.close();
       if (options.countIf) admission?.judge(request.signal.reason?.name === "TimeoutError" ? 504 : status);
+      if (!isWatched) admission?.end();
     }
   };
 }
+
+/**
+ * Only an arrow function without parameters is sure to. Others of length 0 may have `...rest` or `arguments`.
+ * @type {(handler: Function) => boolean}
+ */
+const ignoresArguments = (handler) => /^(async ?)?\(\) ?=>/.test(Function.prototype.toString.call(handler));
 
 /**
  * The status that a framework sends if a handler throws. An error's own `status` may be that of some other service.
@@ -83,6 +93,7 @@ function watched(response, admission, signal) {
         if (!hasBegun && !signal.aborted) admission.judge(500);
         throw error;
       });
+      if (!hasBegun) admission.end();
       hasBegun = true;
       if (done) controller.close();
       else controller.enqueue(value);

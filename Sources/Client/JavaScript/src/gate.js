@@ -1,6 +1,7 @@
 // What all middleware has in common: it decides what happens to a request, and knows no kind of response.
 /** @import * as API from "millrace-client" */
 import { Admission, admissionsOf } from "./admission.js";
+import { Client } from "./client.js";
 import { checkNoOthers, checkOptions } from "./encoding.js";
 import { ClusterFull, InvalidCall, Overloaded, Unavailable, warnOnce } from "./errors.js";
 import { fitted } from "./labels.js";
@@ -49,7 +50,11 @@ export function gate(client, options) {
     const wanted = await permitsOf(visit);
     const earlier = admissionsOf(visit.original);
     const [first, ...more] = wanted.filter((permit) => !earlier.some((admission) => admission.covers(permit)));
-    if (!first) return { decision: wanted.length > 0 ? earlier.at(-1)?.decision : undefined, fields: {} };
+    if (!first) {
+      const covering = wanted.length > 0 ? earlier.at(-1) : undefined;
+      covering?.handOut();
+      return { decision: covering?.decision, fields: {} };
+    }
     const noted = fitted(await resolve(labels, visit));
     // A visitor who leaves the queue gives the turn back. Other calls finish, so that what is counted is also served.
     const signal = waitMs ? visit.whenGone() : undefined;
@@ -64,6 +69,7 @@ export function gate(client, options) {
     const outcome = decision.allowed
       ? { decision, fields, admission: new Admission(visit.original, [first, ...more], decision, counts) }
       : { decision, fields, rejection: refusal(decision, first.rule) };
+    if (!isPlain(client)) outcome.admission?.handOut();
     if (counts && hasOnlyRates(decision) && !(await counts(200))) {
       throw new InvalidCall(
         `'countIf' leaves successes uncounted, but '${first.rule}' has only a rate, which gets no tokens back: give ` +
@@ -80,6 +86,7 @@ export function gate(client, options) {
    * @param {AbortSignal | undefined} signal
    */
   async function acquire(first, more, labels, signal) {
+    // A guard's short quota can be undone only with `exactlyOnce`. Under a meter, that option changes nothing.
     if (counts) return call(first, more, { labels, exactlyOnce: true, details: true }, signal);
     if (labels || !stacking.isPossible) return call(first, more, { labels }, signal);
     const look = () => call({ ...first, cost: 0 }, [], { details: true }, signal);
@@ -153,6 +160,13 @@ function forgiving(countIf) {
     }
   };
 }
+
+/**
+ * Whether no code of the application sees the client's decisions on their way to the middleware.
+ * @type {(client: API.Acquirer) => boolean}
+ */
+const isPlain = ({ acquire, acquireAll }) =>
+  acquire === Client.prototype.acquire && acquireAll === Client.prototype.acquireAll;
 
 /** @type {(decision: API.Decision) => boolean} */
 function hasOnlyRates(decision) {

@@ -1,7 +1,8 @@
 /** @import { Node, Nodes } from "./nodes.js" */
+/** @import { Releases } from "./releases.js" */
 /** @import { Attempt, Reply } from "./requests.js" */
 /** @import { Transport } from "./transport.js" */
-import { isFailure, repliesIn } from "./batch.js";
+import { batchOf, isFailure, repliesIn } from "./batch.js";
 import { nodeModule } from "./connections.js";
 import { instant, requestTo, sendAlone } from "./requests.js";
 import { afterAttentiveMs, onAbort } from "./signals.js";
@@ -50,14 +51,17 @@ export class Joiner {
   #timer;
   #transport;
   #nodes;
+  #releases;
   #largest;
 
   /**
    * @param {Transport} transport
    * @param {Nodes} nodes
+   * @param {Releases} releases They ride on the batches.
    * @param {number} places A node that has just stalled gets only its share of these.
    */
-  constructor(transport, nodes, places) {
+  constructor(transport, nodes, releases, places) {
+    this.#releases = releases;
     this.#transport = transport;
     this.#nodes = nodes;
     this.#largest = Math.min(Math.ceil(places / nodes.count), MAXIMUM_CALLS);
@@ -194,7 +198,9 @@ export class Joiner {
     let replies;
     /** @type {(status: number, text: string) => Reply[]} */
     const read = (status, text) => (replies ??= repliesIn(status, parseObject(text), waiters.length));
-    const request = requestTo(node, "POST", "/v1/batch", `{"calls":[${waiters.map((waiter) => waiter.entry).join()}]}`);
+    const entries = waiters.map((waiter) => waiter.entry);
+    const room = entries.reduce((left, entry) => left - entry.length - 1, MAXIMUM_CHARACTERS);
+    const request = requestTo(node, "POST", "/v1/batch", batchOf(entries, this.#releases.take(room)));
     request.hasFailed = (status, text) => read(status, text).some(isFailure);
     try {
       const { status, text } = await this.#transport.send(node.url, request, timeoutMs, abandoned.signal);

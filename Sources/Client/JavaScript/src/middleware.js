@@ -1,5 +1,6 @@
 // Middleware for Node's requests and responses.
 /** @import * as API from "millrace-client" */
+/** @import { Admission } from "./admission.js" */
 /** @import { Outcome } from "./gate.js" */
 import { gate } from "./gate.js";
 import { addFields } from "./responses.js";
@@ -25,6 +26,8 @@ export function rateLimit(client, options) {
     const { decision, rejection, admission } = outcome;
     if (decision && response.locals) Object.assign(response.locals, { rateLimit: decision });
     if (admission && options.countIf) watchStatus(request, response, (status) => admission.judge(status));
+    // The application may undo through `locals` for as long as it has the response.
+    if (admission && !response.locals) response.once?.("close", () => endIfAnswered(response, admission));
     // Other middleware, such as a timeout, may have answered meanwhile.
     if (response.headersSent) return !rejection;
     setFields(response, response.statusCode, outcome);
@@ -43,6 +46,16 @@ export function rateLimit(client, options) {
       (passes) => (passes ? next() : undefined),
       (error) => (error === GONE ? undefined : next(error)),
     );
+}
+
+/**
+ * After a hang-up the request goes on, so a later limiter or the status may still undo it.
+ * @type {(response: any, admission: Admission) => void}
+ */
+function endIfAnswered(response, admission) {
+  if (!response.writableEnded) return;
+  admission.close();
+  admission.end();
 }
 
 /** @type {(request: any, response: API.ServerResponse) => AbortSignal} */

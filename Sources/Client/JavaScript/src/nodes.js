@@ -1,3 +1,4 @@
+/** @import { Call } from "./cluster.js" */
 /** @import { Attempt } from "./requests.js" */
 import { InvalidCall } from "./errors.js";
 
@@ -14,6 +15,9 @@ const CHECK_AFTER_MS = 1_000;
  * @property {number} checkAt
  * @property {number} unjoined The number of its calls in flight that cannot be joined.
  */
+
+/** @type {(call: Call) => boolean} */
+export const needsLog = (call) => call.idempotencyKey !== undefined || call.isMetered === true;
 
 /** @type {(address: string, needsTLS: boolean) => URL} */
 function parseAddress(address, needsTLS) {
@@ -46,7 +50,7 @@ export class Nodes {
   #all;
   #findHealth;
   /**
-   * Its last answer to a lone call with an idempotency key came from the leader, and it has not failed since.
+   * Its last answer to a lone call that needs the log came from the leader, and it has not failed since.
    * @type {Node | undefined}
    */
   #leader;
@@ -90,14 +94,14 @@ export class Nodes {
   /**
    * `busy` has the node of each request in flight. Those come later, since they may have stalled.
    *
-   * A call with an idempotency key goes to the leader if `takesLoneCall` agrees. Any other node would pass it on.
+   * A call that needs the log goes to the leader if `takesLoneCall` agrees. Any other node would pass it on.
    * @type {(attempt: Attempt, busy: Node[], takesLoneCall: (leader: Node) => boolean) => Node}
    */
   chooseFor({ call, turn }, busy, takesLoneCall) {
     if (call.node) return call.node;
     // This also starts the checks of failed nodes, which must go on while the leader gets all calls.
-    const next = call.once ? this.#chooseWithoutChecks(turn, busy) : this.#choose(turn, busy);
-    return this.#leader && call.idempotencyKey !== undefined && takesLoneCall(this.#leader) ? this.#leader : next;
+    const next = call.once ? this.chooseWithoutChecks(turn, busy) : this.#choose(turn, busy);
+    return this.#leader && needsLog(call) && takesLoneCall(this.#leader) ? this.#leader : next;
   }
 
   /**
@@ -117,7 +121,7 @@ export class Nodes {
    * A ready node, or else each node in turn. It starts no check, which would keep the process alive.
    * @type {(turn: number, busy: Node[]) => Node}
    */
-  #chooseWithoutChecks(turn, busy) {
+  chooseWithoutChecks(turn, busy) {
     const candidates = this.hasReady ? this.#all.filter((node) => node.health === Health.ready) : this.#all;
     return inTurn(candidates, turn, busy);
   }

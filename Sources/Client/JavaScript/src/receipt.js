@@ -1,53 +1,85 @@
 /** @import * as API from "millrace-client" */
-/** @import { Cluster, Sending } from "./cluster.js" */
+/** @import { Backlog } from "./backlog.js" */
+/** @import { Answer, Cluster, Sending } from "./cluster.js" */
+/** @import { Identity } from "./ids.js" */
 import { bodyOf } from "./answers.js";
 import { checkNoOthers, checkOptions, json } from "./encoding.js";
 import { InvalidCall, Unavailable } from "./errors.js";
+import { insisted, isPassedBack } from "./ids.js";
+import { Ticket } from "./ticket.js";
 
-/** One invocation of an acquire or a reservation that has an idempotency key, and the means to take it back. */
+/** One invocation of an acquire or a reservation that has an id, and the means to take it back. */
 export class Receipt {
-  /** All attempts send this as `Millrace-Attempt`. */
-  attempt = crypto.randomUUID();
   /** The attempts that may have reached a node, and have no verdict. `Cluster` counts them. */
   unanswered = 0;
   /** Whether the application has asked for an undo. */
   isWithdrawn = false;
+  /**
+   * It has one if its id may be released, once nobody can ask for an undo.
+   * @type {Ticket | undefined}
+   */
+  ticket;
   #cluster;
   #isLook;
   #isAbandoned = false;
 
   /**
    * @param {Cluster} cluster
-   * @param {string} idempotencyKey
+   * @param {Identity} identity
    * @param {Record<string, unknown>} body
    */
-  constructor(cluster, idempotencyKey, body) {
+  constructor(cluster, { idempotencyKey, automaticId }, body) {
     this.text = json(body);
     this.#cluster = cluster;
     this.idempotencyKey = idempotencyKey;
-    this.#isLook = (Array.isArray(body.permits) ? body.permits : [body]).every((permit) => permit.cost === 0);
+    this.automaticId = automaticId;
+    /** All attempts with an idempotency key send this as `Millrace-Attempt`. An automatic id has one invocation. */
+    this.attempt = idempotencyKey === undefined ? undefined : (automaticId ?? crypto.randomUUID());
+    this.#isLook = isLook(body);
   }
 
   /** Another invocation of the same call. */
   anew() {
-    return new Receipt(this.#cluster, this.idempotencyKey, JSON.parse(this.text));
+    return new Receipt(this.#cluster, this, JSON.parse(this.text));
   }
 
-  /** For a call that the application will not know as admitted. Undoes it in the background if it may count. */
-  disown() {
-    if (this.unanswered > 0) this.undoLater();
+  /**
+   * Undoes the failed call whose error has named this key. To the cluster, that call's automatic id is another id, so
+   * both calls would count if the process that made the first one has ended before its undo.
+   */
+  supersede() {
+    if (this.automaticId !== undefined || !isPassedBack(this.idempotencyKey)) return;
+    new Receipt(this.#cluster, insisted(String(this.idempotencyKey)), JSON.parse(this.text)).undoLater();
   }
 
-  undoLater() {
+  /**
+   * Takes the answer that has admitted the call.
+   * @param {Answer} answer
+   */
+  admit({ body, isOnlyCopy }) {
+    if (!body.remembered || !isOnlyCopy || this.automaticId === undefined) return;
+    this.ticket = new Ticket(this.#cluster.releases, this.automaticId);
+  }
+
+  /**
+   * For a call that the application will not know as admitted. Undoes it in the background if it may count.
+   * @param {Backlog} [backlog]
+   */
+  disown(backlog) {
+    if (this.unanswered > 0) this.undoLater(backlog);
+  }
+
+  undoLater(backlog = this.#cluster.backlog) {
+    this.ticket?.forfeit();
     if (this.#isAbandoned || this.#isLook) return;
     this.#isAbandoned = true;
-    this.#cluster.backlog.add((options) => this.#send(options));
+    backlog.add((options) => this.#send(options));
   }
 
   /** @type {(options: API.CallOptions) => Promise<API.Undo>} */
   async undo(options) {
-    if (this.#isLook) return { outcome: "unknown" };
     this.isWithdrawn = true;
+    this.ticket?.forfeit();
     try {
       return await this.#send(options);
     } catch (error) {
@@ -59,10 +91,18 @@ export class Receipt {
 
   /** @type {(options: Sending) => Promise<API.Undo>} */
   async #send(options) {
-    const call = { method: "POST", path: "/v1/undo", expects: ["outcome"], idempotencyKey: this.idempotencyKey };
+    const { idempotencyKey, automaticId } = this;
+    const call = { method: "POST", path: "/v1/undo", expects: ["outcome"], idempotencyKey, automaticId };
     return bodyOf(await this.#cluster.ask({ ...call, receipt: this, lane: "first", ...options }));
   }
 }
+
+/**
+ * Whether the call takes no tokens.
+ * @type {(body: Record<string, unknown>) => boolean}
+ */
+export const isLook = ({ permits, cost }) =>
+  Array.isArray(permits) ? permits.every((permit) => permit.cost === 0) : cost === 0;
 
 /** An admitted decision has its receipt under this name. A `WeakMap` would keep the garbage collector busy. */
 const RECEIPT = Symbol("receipt");
@@ -72,18 +112,28 @@ export const receiptOf = (decision) => Reflect.get(decision, RECEIPT);
 
 /**
  * Gives a decision its `undo`. That is not enumerable, so a decision stays plain data that one can compare and clone.
- * @type {(decision: API.Decision, receipt: Receipt | undefined) => API.UndoableDecision}
+ *
+ * The decision and its `undo` both hold the receipt, so the id is released only when the application has dropped both.
+ * @param {API.Decision} decision
+ * @param {Receipt | undefined} receipt There is none if the cluster cannot find the call again.
+ * @param {boolean} hasCounted
+ * @returns {API.UndoableDecision}
  */
-export function undoable(decision, receipt) {
-  if (receipt && decision.allowed) Object.defineProperty(decision, RECEIPT, { value: receipt });
+export function undoable(decision, receipt, hasCounted) {
+  if (receipt && hasCounted) Object.defineProperty(decision, RECEIPT, { value: receipt });
+  receipt?.ticket?.releaseAfter(receipt);
   /** @type {API.UndoableDecision["undo"]} */
   async function undo(options = {}) {
     const { signal, timeoutMs, ...others } = checkOptions(options);
     checkNoOthers(others);
-    if (!receipt) {
-      throw new InvalidCall("only a call with an id can be undone; set 'exactlyOnce' or 'idempotencyKey'");
-    }
-    return decision.allowed ? receipt.undo({ signal, timeoutMs }) : { outcome: "unknown" };
+    if (!hasCounted) return { outcome: "unknown" };
+    if (receipt) return receipt.undo({ signal, timeoutMs });
+    throw new InvalidCall(
+      decision.isolated
+        ? "a node that was cut off has admitted this call, so it cannot be undone"
+        : "the cluster does not remember this call, since its rule is no meter or the nodes are older than 0.6.0; to " +
+            "undo such a call, set 'exactlyOnce' or 'idempotencyKey'",
+    );
   }
   return /** @type {any} */ (
     Object.defineProperty(decision, "undo", { value: undo, writable: true, configurable: true })

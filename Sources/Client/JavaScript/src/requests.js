@@ -4,13 +4,13 @@
 /** @import { Node } from "./nodes.js" */
 /** @import { Request, Transport } from "./transport.js" */
 import { checkText, idempotencyField, json, utf8 } from "./encoding.js";
-import { Health } from "./nodes.js";
+import { Health, needsLog } from "./nodes.js";
 import { bodyIn } from "./verdicts.js";
 
 /**
- * @typedef {Call & CallOptions & { text?: string }} Invocation
+ * @typedef {Call & CallOptions & { text?: string, attempts?: number }} Invocation
  * @typedef {Pick<Answer, "status" | "headers" | "body"> & { isFromLeader?: boolean }} Reply A node names the leader
- *   only if the request has an idempotency key. Other replies lack `isFromLeader`.
+ *   only if it has used the request's id. Other replies lack `isFromLeader`.
  *
  * @typedef {object} Attempt
  * @property {Invocation} call
@@ -31,6 +31,7 @@ export const instant = () => ({ steady: performance.now(), wall: Date.now() });
 export function prepare(call) {
   if (call.idempotencyKey !== undefined) checkText("idempotencyKey", call.idempotencyKey);
   call.text = call.receipt?.text ?? (call.body && json(call.body));
+  call.attempts = 0;
   return call;
 }
 
@@ -51,7 +52,8 @@ export async function sendAlone(transport, node, attempt) {
   const request = requestTo(node, call.method, path, text);
   const { headers } = request;
   if (call.idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyField(call.idempotencyKey);
-  if (call.receipt) headers["Millrace-Attempt"] = call.receipt.attempt;
+  if (call.automaticId !== undefined) headers["Millrace-Call"] = call.automaticId;
+  if (call.receipt?.attempt) headers["Millrace-Attempt"] = call.receipt.attempt;
   if (call.delayingRule !== undefined && call.waitMs === undefined) {
     headers["Millrace-Patience"] = String(patienceMs(timeoutMs));
   }
@@ -59,8 +61,7 @@ export async function sendAlone(transport, node, attempt) {
   attempt.node = node;
   attempt.sentAt = instant();
   const response = await transport.send(node.url, request, timeoutMs, call.signal);
-  const isFromLeader =
-    call.idempotencyKey === undefined ? undefined : saysHere(response.headers.get("Millrace-Leader"));
+  const isFromLeader = needsLog(call) ? saysHere(response.headers.get("Millrace-Leader")) : undefined;
   return { status: response.status, headers: response.headers, body: bodyIn(response, node), isFromLeader };
 }
 

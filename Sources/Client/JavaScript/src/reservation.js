@@ -3,8 +3,8 @@
 import { reasonFor } from "./answers.js";
 import { Refused } from "./errors.js";
 
-/** @type {FinalizationRegistry<Hold>} */
-const dropped = new FinalizationRegistry((hold) => hold.drop());
+/** @type {FinalizationRegistry<Hold> | undefined} */
+const dropped = globalThis.FinalizationRegistry && new FinalizationRegistry((hold) => hold.drop());
 
 /**
  * The application's handle. The client keeps only the `Hold`, so it learns when the application drops this.
@@ -23,7 +23,7 @@ export class Reservation {
     this.decision = decision;
     this.ended = ended;
     this.#hold = hold;
-    dropped.register(this, hold);
+    dropped?.register(this, hold);
   }
 
   /** @type {API.Reservation["progress"]} */

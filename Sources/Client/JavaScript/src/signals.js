@@ -74,3 +74,14 @@ export function pause(ms, signal, background) {
   if (background) unref(timer);
   return unlessAborted(over, signal).finally(() => clearTimeout(timer));
 }
+
+/**
+ * Waits for the work, or for `ms` if that is shorter.
+ * @type {(ms: number, work: Promise<unknown>) => Promise<void>}
+ */
+export async function atMost(ms, work) {
+  const done = new AbortController();
+  // A longer timer would fire at once.
+  await Promise.race([work, pause(Math.min(ms, 2 ** 31 - 1), done.signal)]);
+  done.abort();
+}

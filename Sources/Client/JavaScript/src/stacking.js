@@ -1,4 +1,4 @@
-// Which calls of a limiter need an id, so that a later limiter that stops the request can undo them.
+// Which calls of a limiter need `exactlyOnce`, so that a later limiter that stops the request can undo them.
 /** @import * as API from "millrace-client" */
 import { Client } from "./client.js";
 
@@ -14,9 +14,9 @@ const quotasByClient = new WeakMap();
 /**
  * Each limiter has one.
  *
- * A limiter cannot see which others lie behind it, so it reckons with them if the process has made any. An id costs the
- * cluster a write and memory, and would move a rule with only a rate to the log. So only calls that can be billed get
- * one.
+ * A limiter cannot see which others lie behind it, so it reckons with them if the process has made any. A meter's calls can
+ * always be undone, but those under a guard's quota need `exactlyOnce`. That would move a rule with only a rate to the
+ * log. So only the calls of rules with a quota get it, and a look finds those rules: it does not tell a rule's kind.
  */
 export class Stacking {
   #hasQuota;

@@ -1,0 +1,50 @@
+import { nodeModule } from "./connections.js";
+
+/** A collection is due after so many new ids, or after a `STEP` of them and `DUE_MS`. */
+const [DUE_IDS, DUE_MS] = [49_152, 60_000];
+/** While a collection is due, the ballast grows by one piece for so many ids. */
+const STEP = 1_024;
+/** V8 starts a collection when the memory outside its heap has grown by 64 MiB. */
+const PIECE_BYTES = 65 * 2 ** 20;
+const MOST_PIECES = 16;
+
+/**
+ * Tells the garbage collector that dropped decisions hold memory elsewhere: their ids in the cluster.
+ *
+ * Finalizers run only after a major collection, and V8 starts one when its heap has grown by some factor. A process
+ * with a large heap would make millions of calls before that. So this allocates buffers as ballast until the next
+ * collection. Nothing writes to them, so they take address space but no memory. The collection that they start is
+ * incremental, whereas `gc()` needs a flag and stops the process.
+ */
+export class Pressure {
+  /** The ids that have begun to wait for a finalizer since the last collection. */
+  #ids = 0;
+  #collectedAt = performance.now();
+  /** @type {ArrayBuffer[]} */
+  #ballast = [];
+  #hasSentinel = false;
+  #sentinels = new FinalizationRegistry(() => {
+    [this.#ids, this.#collectedAt, this.#ballast, this.#hasSentinel] = [0, performance.now(), [], false];
+  });
+
+  rise() {
+    if (!this.#hasSentinel) this.#sentinels.register({}, undefined);
+    this.#hasSentinel = true;
+    if (++this.#ids < STEP * (this.#ballast.length + 1) || this.#ids % STEP !== 0) return;
+    if (this.#ids >= DUE_IDS || performance.now() - this.#collectedAt >= DUE_MS) this.#addBallast();
+  }
+
+  fall() {
+    if (this.#ids > 0) this.#ids--;
+  }
+
+  #addBallast() {
+    // Browsers and edge runtimes may count the buffers against a small limit.
+    if (this.#ballast.length === MOST_PIECES || !nodeModule("v8")) return;
+    try {
+      this.#ballast.push(new ArrayBuffer(PIECE_BYTES));
+    } catch {
+      // The address space is limited, so the ids wait for an ordinary collection.
+    }
+  }
+}
