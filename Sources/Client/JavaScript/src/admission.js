@@ -85,7 +85,7 @@ export class Admission {
   /** The request has ended, and no further status will be judged. Releases its id, unless it may still be undone. */
   async end() {
     await this.#judging;
-    if (!this.#isHandedOut) receiptOf(this.decision)?.ticket?.releaseEarly();
+    if (!this.#isHandedOut) receiptOf(this.decision)?.ticket?.release();
   }
 
   /** No further limiter will see the request. If it is dispatched again, it counts again. */

@@ -17,21 +17,25 @@ const MOST_PIECES = 16;
  * incremental, whereas `gc()` needs a flag and stops the process.
  */
 export class Pressure {
-  /** The ids that have begun to wait for a finalizer since the last collection. */
+  /** The ids that wait for a finalizer. Those that have outlived a requested collection are not counted any more. */
   #ids = 0;
-  #collectedAt = performance.now();
+  #waitingSince = 0;
   /** @type {ArrayBuffer[]} */
   #ballast = [];
-  #hasSentinel = false;
+  /**
+   * Its finalizer tells that the requested collection has happened. It is held until the request, since some engines
+   * finalize a young object in a minor collection.
+   * @type {object | undefined}
+   */
+  #sentinel = {};
   #sentinels = new FinalizationRegistry(() => {
-    [this.#ids, this.#collectedAt, this.#ballast, this.#hasSentinel] = [0, performance.now(), [], false];
+    [this.#ids, this.#ballast, this.#sentinel] = [0, [], {}];
   });
 
   rise() {
-    if (!this.#hasSentinel) this.#sentinels.register({}, undefined);
-    this.#hasSentinel = true;
-    if (++this.#ids < STEP * (this.#ballast.length + 1) || this.#ids % STEP !== 0) return;
-    if (this.#ids >= DUE_IDS || performance.now() - this.#collectedAt >= DUE_MS) this.#addBallast();
+    if (++this.#ids === 1) this.#waitingSince = performance.now();
+    if (this.#ids % STEP !== 0 || this.#ids < STEP * (this.#ballast.length + 1)) return;
+    if (this.#ids >= DUE_IDS || performance.now() - this.#waitingSince >= DUE_MS) this.#addBallast();
   }
 
   fall() {
@@ -41,8 +45,12 @@ export class Pressure {
   #addBallast() {
     // Browsers and edge runtimes may count the buffers against a small limit.
     if (this.#ballast.length === MOST_PIECES || !nodeModule("v8")) return;
+    if (this.#sentinel) this.#sentinels.register(this.#sentinel, undefined);
+    this.#sentinel = undefined;
     try {
-      this.#ballast.push(new ArrayBuffer(PIECE_BYTES));
+      const pieces = this.#ballast.push(new ArrayBuffer(PIECE_BYTES));
+      // Bun heeds ballast only with a small heap, and has no incremental way to ask for a major collection.
+      if (pieces === MOST_PIECES) Reflect.get(globalThis, "Bun")?.gc(true);
     } catch {
       // The address space is limited, so the ids wait for an ordinary collection.
     }

@@ -10,6 +10,7 @@ export class Ticket {
   /** @type {string | undefined} */
   #id;
   #releases;
+  #isWaiting = false;
 
   /**
    * @param {Releases} releases
@@ -27,21 +28,18 @@ export class Ticket {
   releaseAfter(holder) {
     dropped?.register(holder, this);
     pressure?.rise();
-  }
-
-  /** Releases the id before its holder is collected. */
-  releaseEarly() {
-    if (this.#id !== undefined) pressure?.fall();
-    this.release();
+    this.#isWaiting = true;
   }
 
   release() {
     if (this.#id !== undefined) this.#releases.add(this.#id);
-    this.#id = undefined;
+    this.forfeit();
   }
 
-  /** The id stays until it expires. */
+  /** Unless the id is released already, it stays until it expires. */
   forfeit() {
+    if (this.#isWaiting) pressure?.fall();
+    this.#isWaiting = false;
     this.#id = undefined;
   }
 }
