@@ -1,8 +1,8 @@
-// A call that has an idempotency key and a request of its own goes to the leader.
+// A call that needs the log and has a request of its own goes to the leader.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "./support/helpers.mjs";
-import { allowed, busy, hangUp, mockNode, patient, silence } from "./support/mock.mjs";
+import { allowed, busy, hangUp, mockNode, patient, remembered, silence } from "./support/mock.mjs";
 import { Client } from "./support/package.mjs";
 
 /** The nodes name this leader as real nodes do. */
@@ -46,6 +46,21 @@ test("batches and calls without an idempotency key stay spread, and do not forge
   for (let i = 0; i < 3; i++) await Promise.all([client.acquire("api", "ann"), client.acquire("api", "bob")]);
   for (const node of nodes) assert.equal(node.batches.length, 1);
   assert.deepEqual(await nodesAsked(nodes, client, 3), [1]);
+});
+
+test("a meter's calls follow the leader, and a guard's stay spread", async (t) => {
+  const { nodes, client } = await ledCluster(t, { exactlyOnce: false });
+  for (const [i, node] of nodes.entries()) {
+    const headers = { "Millrace-Leader": i === 1 ? "2;here" : "2" };
+    node.answer = ({ body }) => (body.rule === "bill" ? { ...remembered(), headers } : allowed());
+  }
+  for (let i = 0; i < 4; i++) await client.acquire("bill", "ann");
+  assert.deepEqual(await nodesAsked(nodes, client, 3), [0, 1, 2]);
+  for (let i = 0; i < 3; i++) await client.acquire("bill", "ann");
+  assert.deepEqual(
+    nodes.map((node) => node.calls.length),
+    [1, 4, 1],
+  );
 });
 
 test("an answer that names no leader spreads the calls again", async (t) => {

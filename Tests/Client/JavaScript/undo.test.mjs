@@ -67,10 +67,9 @@ for (const [name, call] of Object.entries(calls)) {
   });
 }
 
-test("what cannot have counted is not undone, nor is a call without an id, or a charge", async (t) => {
+test("what cannot have counted is not undone, nor is a charge", async (t) => {
   const { client, node, undos } = await setUp(t, () => busy);
   await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100, cost: 0 }), Unavailable);
-  await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100, exactlyOnce: false }), Unavailable);
   await assert.rejects(client.charge("api", "ann", 5, { timeoutMs: 100 }), Unavailable);
   assert.deepEqual(await undos(), []);
   assert.ok(node.calls.every((call) => call.body.cost === 0 || !call.headers["millrace-attempt"]));

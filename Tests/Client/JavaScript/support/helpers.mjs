@@ -6,6 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 
 /** Runs a program, and returns what it has printed. */
 export async function run(program, words, options) {
@@ -22,6 +24,14 @@ export async function eventually(condition, what = String(condition)) {
     if (performance.now() > deadline) throw new Error(`this never happened: ${what}`);
     await sleep(20);
   }
+}
+
+/** Runs a major collection, and waits for its finalizers. */
+export async function collectGarbage() {
+  setFlagsFromString("--expose-gc");
+  await sleep(1);
+  runInNewContext("gc")();
+  await sleep(10);
 }
 
 /** A folder outside the checkout, which goes when the process ends. */

@@ -4,6 +4,8 @@ import { serve } from "./helpers.mjs";
 const numbers = { limit: 5, remaining: 4, retryAfterMs: 0, resetAfterMs: 100 };
 
 export const allowed = (more) => ({ body: { allowed: true, ...numbers, ...more } });
+/** A meter's answer. */
+export const remembered = (more) => allowed({ remembered: true, ...more });
 export const refused = { status: 429, body: { allowed: false, ...numbers, retryAfterMs: 700 } };
 export const problem = (status, name) => ({
   status,
@@ -15,11 +17,16 @@ export const hangUp = { hangsUp: true };
 export const silence = new Promise(() => {});
 
 /** A call of a batch, as the request that it stands for. */
-function partOf(batch, { do: verb = "acquire", id, idempotencyKey, attempt, ...body }) {
+function partOf(batch, { do: verb = "acquire", id, idempotencyKey, automaticId, attempt, ...body }) {
   return Object.assign(Object.create(batch), {
     line: id ? `POST /v1/reserve/${id}/${verb}` : `POST /v1/${verb}`,
     id: idempotencyKey,
-    headers: { ...batch.headers, "idempotency-key": idempotencyKey, "millrace-attempt": attempt },
+    headers: {
+      ...batch.headers,
+      "idempotency-key": idempotencyKey,
+      "millrace-call": automaticId,
+      "millrace-attempt": attempt,
+    },
     body: Object.keys(body).length > 0 ? body : undefined,
     isJoined: true,
   });
@@ -29,10 +36,10 @@ function partOf(batch, { do: verb = "acquire", id, idempotencyKey, attempt, ...b
  * A node that answers as `answer` says, and notes what it is asked. Checks of its health are not among its calls.
  *
  * Each call of a batch is among its calls, and `batches` has the whole requests. If a call gets no proper answer, so
- * does its batch. `batchAnswers` are for the next whole batches.
+ * does its batch. `batchAnswers` are for the next whole batches. `released` has the ids that the batches release.
  */
 export async function mockNode(t, answer = () => allowed()) {
-  const node = { calls: [], batches: [], batchAnswers: [], checks: 0, answer };
+  const node = { calls: [], batches: [], batchAnswers: [], released: [], checks: 0, answer };
   async function answerTo(call) {
     if (call.line === "GET /readyz") node.checks++;
     else if (call.line !== "POST /v1/batch") node.calls.push(call);
@@ -41,6 +48,7 @@ export async function mockNode(t, answer = () => allowed()) {
   }
   async function answerToBatch(batch) {
     node.batches.push(batch);
+    node.released.push(...(batch.body.release ?? []));
     if (node.batchAnswers.length > 0) return node.batchAnswers.shift();
     const each = await Promise.all(batch.body.calls.map((call) => answerTo(partOf(batch, call))));
     const answers = each.map(({ status = 200, headers, body }) => ({ ...body, status, headers }));

@@ -30,10 +30,13 @@ after(() => cluster?.stop());
 const used = async (key) => (await client.keyState("api", key)).limits[0].used;
 
 /** A client whose calls all take effect, but which gets no answer whenever `loses` says so. */
-async function clientThatLosesAnswers(t, loses) {
+async function clientThatLosesAnswers(t, loses, { losesUndos } = {}) {
   const proxy = await mockNode(t, async (call) => {
     const [method, path] = call.line.split(" ");
-    const headers = call.id ? { "Idempotency-Key": call.id } : {};
+    if (losesUndos && path === "/v1/undo") return { body: { outcome: "unknown" } };
+    const headers = Object.entries(call.headers).filter(
+      ([name, value]) => value && /^(idempotency|millrace)-/.test(name),
+    );
     const body = JSON.stringify(call.body);
     const response = await fetch(`http://${cluster.addresses[0]}${path}`, { method, headers, body });
     const answer = { status: response.status, body: await response.text() };
@@ -167,15 +170,16 @@ test("if the first answer to each call is lost, everything counts once", async (
 
 test("after Unavailable, another client finishes the call with its id", async (t) => {
   let hasCounted = false;
-  const deaf = await clientThatLosesAnswers(t, () => (hasCounted = true));
+  const deaf = await clientThatLosesAnswers(t, () => (hasCounted = true), { losesUndos: true });
   const error = await deaf.reserve("api", "later", 900, { timeoutMs: 500 }).catch((error) => error);
   assert.ok(error instanceof Unavailable);
   await eventually(() => hasCounted);
   for (let i = 0; i < 2; i++) {
     const reservation = await client.reserve("api", "later", 900, { idempotencyKey: error.idempotencyKey });
-    assert.equal(reservation.decision.replayed, true);
+    assert.equal(reservation.decision.replayed, i > 0);
     await reservation.commit(1_000);
   }
+  await client.close({ timeoutMs: 60_000 });
   assert.equal(await used("later"), 1_000);
 });
 

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { binary } from "../support/cluster.mjs";
 import { run, temporaryFolder } from "../support/helpers.mjs";
-import { mockNode, patient, silence } from "../support/mock.mjs";
+import { mockNode, patient, remembered, silence } from "../support/mock.mjs";
 import { entry, testCluster } from "../support/package.mjs";
 
-const runtimes = { bun: ["run"], deno: ["run", "--no-config", "--allow-net=127.0.0.1"] };
+const runtimes = { bun: ["run"], deno: ["run", "--no-config", "--v8-flags=--expose-gc", "--allow-net=127.0.0.1"] };
 
 async function printedBy(runtime, program) {
   const cwd = temporaryFolder();
@@ -27,6 +27,18 @@ for (const runtime of Object.keys(runtimes)) {
       const { replayed } = await client.acquire("api", "..", { idempotencyKey: "für" });
       console.log(replayed, (await client.keyState("api", "..")).remaining);`;
     assert.equal(await printedBy(runtime, program), "true 8\n");
+  });
+
+  test(`${runtime} releases the ids of dropped decisions`, async (t) => {
+    const node = await mockNode(t, () => remembered());
+    const program = `
+      const client = new Client("${node.address}", ${JSON.stringify(patient)});
+      for (let i = 0; i < 20; i++) await client.acquire("api", "ann");
+      globalThis.Bun ? Bun.gc(true) : gc();
+      await new Promise((resolve) => setTimeout(resolve, 100));
+      await client.close({ timeoutMs: 60_000 });`;
+    await printedBy(runtime, program);
+    assert.ok(node.released.length > 0);
   });
 
   test(`${runtime} ends a call at its timeout, beside 300 other fetches that hang`, async (t) => {

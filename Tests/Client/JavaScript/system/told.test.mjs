@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../support/cluster.mjs";
-import { all, eventually, serve } from "../support/helpers.mjs";
+import { all, collectGarbage, eventually, serve } from "../support/helpers.mjs";
 import { Client, express, Refused, rateLimit, Unavailable } from "../support/package.mjs";
 import { delayingProxy } from "../support/proxy.mjs";
 
@@ -21,12 +21,16 @@ async function application(t, client) {
   const bill = (key, tokens) => Object.assign(told, { [key]: (told[key] ?? 0) + tokens });
   const handlers = [];
   function note(error) {
-    if (error instanceof Unavailable) seen.unavailable++;
+    if (error instanceof Unavailable || error.name === "TimeoutError") seen.unavailable++;
     else if (error instanceof Refused) seen.refused++;
     else if (error.name !== "AbortError") throw error;
   }
 
   const app = express();
+  app.get("/plain", rateLimit(client, { rule: "brief", key: () => "plain", onUnavailable: note }), (_, response) => {
+    bill("plain", 1);
+    response.end();
+  });
   const counting = { cost: 3, waitMs: 1_000, countIf: (status) => status < 500, onUnavailable: note };
   app.get(
     "/page/:status",
@@ -64,16 +68,22 @@ async function application(t, client) {
       .then((response) => response.text())
       .catch(() => seen[hangUp]++);
   }
-  const acquirer = (key) => async () => {
-    if ((await client.acquire("api", key, { cost: 3 })).allowed) bill(key, 3);
-    else seen.refused++;
+  const acquirer = (key, patienceMs) => async (n) => {
+    const decision = await client.acquire("api", key, {
+      cost: 3,
+      signal: patienceMs && AbortSignal.timeout(patienceMs),
+    });
+    if (!decision.allowed) seen.refused++;
+    else if (n % 7 > 0) bill(key, 3);
+    else await decision.undo();
   };
   const work = (n) => (reservation) => n % 3 > 0 && bill("job", 90) && reservation.commit(90);
   const customers = [
     acquirer("ann"),
-    acquirer("bob"),
+    acquirer("bob", 3_000),
     (n) => client.withReservation("llm", "job", 100, work(n), { ttlMs: 600_000 }),
     (n) => visit(`/page/${n % 4 ? 200 : 502}`, n % 3 ? 0 : 300, "leftTheQueue"),
+    () => visit("/plain", 0, "failed"),
     (n) => visit("/stream/llm/600000", n % 2 ? 0 : 500, "leftAStream"),
     // These reservations expire while they stream.
     (n) => visit("/stream/brief/600", n % 2 ? 0 : 500, "leftAStream"),
@@ -81,23 +91,23 @@ async function application(t, client) {
   return { told, seen, handlers, call: (n) => Promise.all(customers.map((customer) => customer(n).catch(note))) };
 }
 
-test("through stops, a kill and late attempts, each row equals what the application was told", async (t) => {
+test("with no setting, through stops, a kill, a cut and repeats, each row equals what the application was told", async (t) => {
   const cluster = await Cluster.start({ rules });
   t.after(() => cluster.stop());
   const proxies = [];
   for (const node of cluster.addresses) proxies.push(await delayingProxy(t, node, { every: 15, delayMs: 1_500 }));
-  const client = new Client(
-    proxies.map((proxy) => proxy.address),
-    { exactlyOnce: true, timeoutMs: 3_000 },
-  );
+  const client = new Client(proxies.map((proxy) => proxy.address));
   const { told, seen, handlers, call } = await application(t, client);
 
   const calls = [];
   const timer = setInterval(() => calls.push(call(calls.length)), INTERVAL_MS);
   t.after(() => clearInterval(timer));
+  // Ids are released while late copies of their calls are still under way.
+  const collector = setInterval(collectGarbage, 1_000);
+  t.after(() => clearInterval(collector));
   async function allAreServed() {
     const before = { ...told };
-    const keys = ["ann", "bob", "job", "visitor", "llm", "brief"];
+    const keys = ["ann", "bob", "job", "visitor", "plain", "llm", "brief"];
     await eventually(() => keys.every((key) => told[key] > (before[key] ?? 0)), "each customer is served");
   }
   async function stop(...nodes) {
@@ -110,7 +120,10 @@ test("through stops, a kill and late attempts, each row equals what the applicat
     Math.max(1, (await (await fetch(`http://${cluster.addresses[0]}/v1/members`)).json()).leader ?? 1) - 1;
 
   await allAreServed();
-  await stop(((await leader()) + 1) % 3);
+  // The application loses the leader while a follower stands still.
+  const first = await leader();
+  proxies[first].isCut = true;
+  await Promise.all([stop((first + 1) % 3), sleep(3_000).then(() => (proxies[first].isCut = false))]);
   const killed = await leader();
   await cluster.kill(killed);
   await allAreServed();
@@ -131,8 +144,9 @@ test("through stops, a kill and late attempts, each row equals what the applicat
 
   const reader = new Client(cluster.addresses, { timeoutMs: 60_000 });
   const rows = await Promise.all(["api", "llm", "brief"].map((rule) => all(reader.usage(rule))));
-  const undone = proxies.reduce((sum, proxy) => sum + proxy.undone, 0);
-  t.diagnostic(JSON.stringify({ calls: calls.length * 6, ...seen, undone }));
+  const sum = (name) => proxies.reduce((total, proxy) => total + proxy[name], 0);
+  const [undone, repeats, released] = ["undone", "repeats", "released"].map(sum);
+  t.diagnostic(JSON.stringify({ calls: calls.length * 7, ...seen, undone, repeats, released }));
   assert.deepEqual(Object.fromEntries(rows.flat().map((row) => [row.key, row.used])), told);
-  assert.ok(undone > seen.failed);
+  assert.ok(undone > seen.failed && repeats > 0 && released > 0);
 });

@@ -1,0 +1,99 @@
+// What a client without settings sends, so that a meter's bill is exact.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "./support/helpers.mjs";
+import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, remembered } from "./support/mock.mjs";
+import { Client, Unavailable } from "./support/package.mjs";
+
+const undone = { body: { outcome: "undone" } };
+const isUndo = (call) => call.line === "POST /v1/undo";
+const fieldsOf = ({ headers }) => ["millrace-call", "idempotency-key", "millrace-attempt"].map((name) => headers[name]);
+
+async function setUp(t, answer, answerToUndo = () => undone) {
+  const node = await mockNode(t, (call) => (isUndo(call) ? answerToUndo : answer)(call));
+  return { node, client: new Client(node.address, patient) };
+}
+
+test("each acquire with a cost has a new automatic id, which its attempts share", async (t) => {
+  const { client, node } = await setUp(t, inTurn(hangUp, allowed()));
+  await client.acquire("api", "ann");
+  await client.acquireAll([{ rule: "api", key: "ann" }], { exactlyOnce: false });
+  await Promise.all(Array.from({ length: 200 }, () => client.acquire("api", "ann")));
+  const fields = node.calls.map(fieldsOf);
+  assert.ok(fields.every(([id, key, attempt]) => /^[\w-]{20}$/.test(id) && !key && !attempt));
+  assert.deepEqual([fields[0], new Set(fields.map(String)).size], [fields[1], 202]);
+
+  await client.acquire("api", "ann", { cost: 0 });
+  await client.acquire("api", "ann", { idempotencyKey: "job" });
+  await client.charge("api", "ann", 1, { timeoutMs: 100 }).catch(() => {});
+  assert.ok(node.calls.slice(203).every((call) => !call.headers["millrace-call"]));
+});
+
+test("an id that any rule must use is in both fields", async (t) => {
+  const { client, node } = await setUp(t, () => remembered({ id: "f1", returned: 0 }));
+  await client.acquire("api", "ann", { exactlyOnce: true });
+  await client.acquire("api", "ann", { labels: { model: "large" } });
+  await (await client.reserve("api", "ann", 5)).commit(3);
+  await (await client.reserve("api", "ann", 5)).cancel();
+  assert.deepEqual(
+    node.calls.map(fieldsOf).map(([id, key]) => Boolean(id) && id === key),
+    Array(6).fill(true),
+  );
+});
+
+test("an acquire in doubt is undone with its automatic id, which the application never sees", async (t) => {
+  const { client, node } = await setUp(t, () => busy);
+  await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100 }), { idempotencyKey: undefined });
+  assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
+  assert.deepEqual(node.calls.filter(isUndo).map(fieldsOf), [fieldsOf(node.calls[0])]);
+});
+
+test("a repeat with the key of an error undoes the failed call, whose own undo may be lost", async (t) => {
+  for (const [method, ...cost] of [["acquire"], ["reserve", 5]]) {
+    const first = await setUp(t, () => busy);
+    const exactlyOnce = method === "acquire" ? true : undefined;
+    const error = await first.client[method]("api", "ann", ...cost, { exactlyOnce, timeoutMs: 100 }).catch((e) => e);
+    const { client, node } = await setUp(t, () => allowed({ id: "f1" }));
+    for (const idempotencyKey of [error.idempotencyKey, crypto.randomUUID()]) {
+      await client[method]("api", "ann", ...cost, { idempotencyKey });
+    }
+    await client.close({ timeoutMs: 60_000 });
+    assert.deepEqual(node.calls.filter(isUndo).map(fieldsOf), [fieldsOf(first.node.calls[0])]);
+  }
+});
+
+test("a decision can be undone if the cluster remembers its call", async (t) => {
+  const { client, node } = await setUp(t, inTurn(remembered(), allowed(), allowed({ isolated: true }), refused));
+  const decision = await client.acquire("api", "ann");
+  assert.ok(!("remembered" in decision));
+  await assert.rejects((await client.acquire("api", "ann")).undo(), /is no meter/);
+  await assert.rejects((await client.acquire("api", "ann")).undo(), /cut off/);
+  assert.deepEqual(await (await client.acquire("api", "ann")).undo(), { outcome: "unknown" });
+  assert.deepEqual(await decision.undo(), undone.body);
+  assert.deepEqual(node.calls.filter(isUndo).map(fieldsOf), [fieldsOf(node.calls[0])]);
+});
+
+test("nobody hears of an undo that an old node rejects, or that is probably for a guard", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const old = await setUp(
+    t,
+    () => busy,
+    () => problem(400, "malformed-request"),
+  );
+  await assert.rejects(old.client.acquire("api", "ann", { timeoutMs: 100 }), Unavailable);
+  assert.equal(await old.client.close({ timeoutMs: 60_000 }), 0);
+
+  for (const [answer, unconfirmed] of [
+    [allowed(), 0],
+    [remembered(), 1],
+  ]) {
+    let answerToUndo = busy;
+    const { client, node } = await setUp(t, inTurn(answer, busy), () => answerToUndo);
+    await client.acquire("api", "ann");
+    await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100 }), Unavailable);
+    await eventually(() => node.calls.some(isUndo));
+    assert.deepEqual([await client.close({ timeoutMs: 10 }), warn.mock.callCount()], [unconfirmed, unconfirmed]);
+    answerToUndo = undone;
+    await client.close({ timeoutMs: 60_000 });
+  }
+});
