@@ -4,7 +4,10 @@ import { nodeModule } from "./connections.js";
 const [DUE_IDS, DUE_MS] = [49_152, 60_000];
 /** While a collection is due, the ballast grows by one piece for so many ids. */
 const STEP = 1_024;
-/** V8 starts a collection when the memory outside its heap has grown by 64 MiB. */
+/**
+ * The size of the first piece. Node.js starts a collection when the memory outside its heap has grown by 64 MiB. Newer
+ * versions of V8 wait for a multiple of the heap, so each piece is larger than the last one by this much.
+ */
 const PIECE_BYTES = 65 * 2 ** 20;
 const MOST_PIECES = 16;
 
@@ -48,7 +51,7 @@ export class Pressure {
     if (this.#sentinel) this.#sentinels.register(this.#sentinel, undefined);
     this.#sentinel = undefined;
     try {
-      const pieces = this.#ballast.push(new ArrayBuffer(PIECE_BYTES));
+      const pieces = this.#ballast.push(new ArrayBuffer(PIECE_BYTES * (this.#ballast.length + 1)));
       // Bun heeds ballast only with a small heap, and has no incremental way to ask for a major collection.
       if (pieces === MOST_PIECES) Reflect.get(globalThis, "Bun")?.gc(true);
     } catch {
