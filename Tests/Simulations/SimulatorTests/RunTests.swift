@@ -24,7 +24,7 @@ import Testing
             "the simulator or what it runs has changed: record anew")
     }
 
-    static let recorded = "f765c0a98bc8b5c5"
+    static let recorded = "e12b6353b4ee2b49"
 
     @Test(.long) func aSavedScheduleIsTheSameRun() throws {
         let schedule = Profile.split.schedule(seed: 21, seconds: 2)

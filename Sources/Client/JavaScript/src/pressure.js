@@ -9,7 +9,7 @@ const STEP = 1_024;
  * versions of V8 wait for a multiple of the heap, so each piece is larger than the last one by this much.
  */
 const PIECE_BYTES = 65 * 2 ** 20;
-const MOST_PIECES = 16;
+const MOST_PIECES = 4;
 
 /**
  * Tells the garbage collector that dropped decisions hold memory elsewhere: their ids in the cluster.
@@ -17,7 +17,8 @@ const MOST_PIECES = 16;
  * Finalizers run only after a major collection, and V8 starts one when its heap has grown by some factor. A process
  * with a large heap would make millions of calls before that. So this allocates buffers as ballast until the next
  * collection. Nothing writes to them, so they take address space but no memory. The collection that they start is
- * incremental, whereas `gc()` needs a flag and stops the process.
+ * incremental, whereas `gc()` needs a flag and stops the process. If an engine ignores the ballast, the ids wait for its
+ * next collection.
  */
 export class Pressure {
   /** The ids that wait for a finalizer. Those that have outlived a requested collection are not counted any more. */
@@ -51,9 +52,7 @@ export class Pressure {
     if (this.#sentinel) this.#sentinels.register(this.#sentinel, undefined);
     this.#sentinel = undefined;
     try {
-      const pieces = this.#ballast.push(new ArrayBuffer(PIECE_BYTES * (this.#ballast.length + 1)));
-      // Bun heeds ballast only with a small heap, and has no incremental way to ask for a major collection.
-      if (pieces === MOST_PIECES) Reflect.get(globalThis, "Bun")?.gc(true);
+      this.#ballast.push(new ArrayBuffer(PIECE_BYTES * (this.#ballast.length + 1)));
     } catch {
       // The address space is limited, so the ids wait for an ordinary collection.
     }
