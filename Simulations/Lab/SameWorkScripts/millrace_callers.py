@@ -8,7 +8,7 @@ from millrace_client import AsyncClient
 
 
 async def main(nodes: str) -> None:
-    async with AsyncClient(nodes, exactly_once=True) as client:
+    async with AsyncClient(nodes) as client:
 
         async def call(customer: str) -> None:
             if not (await client.acquire("billed", customer)).allowed:

@@ -32,7 +32,7 @@ class Admission:
             self.undo()
 
     def undo(self) -> None:
-        """The visitor does not wait for this. A call without an id stays counted."""
+        """The visitor does not wait for this. A call that the nodes do not remember stays counted."""
         self.decision._undo_later()
         self._is_undone = True
 

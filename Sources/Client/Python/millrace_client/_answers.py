@@ -97,17 +97,21 @@ class Decision(BaseDecision):
     def undo(self) -> Undo:
         """Takes an acquire or a reservation off the bill, within an hour. With `AsyncClient`, await the result.
 
-        The call needs `exactly_once` or an `idempotency_key`. Its tokens return to the quotas in which they counted,
-        and its credits come back. If no node answers within the client's timeout, the undo goes on in the background.
+        Its tokens return to the quotas in which they counted, and its credits come back. If no node answers within the
+        client's timeout, the undo goes on in the background. Under a rule that is no meter, an acquire can be undone
+        only if it had `exactly_once` or an `idempotency_key`.
         """
         if not self.allowed:
             return Undo(outcome="unknown")
         if not hasattr(self, "_invocation"):
-            raise InvalidCall("only an acquire with 'exactly_once' or a reservation can be undone; use 'refund'")
+            raise InvalidCall(
+                "only a reservation, or an acquire that a meter has counted, can be undone; "
+                "under another rule, acquire with 'exactly_once', or use 'refund'"
+            )
         return self._invocation.undo()
 
     def _undo_later(self) -> None:
-        """Never blocks. It does nothing if the call has no id, or was undone already."""
+        """Never blocks. It does nothing if the call cannot be undone, or was undone already."""
         if self.allowed and hasattr(self, "_invocation") and not self._invocation.is_withdrawn:
             self._invocation.undo(may_block=False)
 

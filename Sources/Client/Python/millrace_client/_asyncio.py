@@ -155,7 +155,7 @@ class AsyncClient(BaseClient):
     """A client of a Millrace cluster for asyncio, with the methods of `Client`.
 
     If a task is cancelled, its charge, commit or refund goes on in the background, and its reservation or its `acquire`
-    with an id is undone there. `aclose` waits for that. Its other calls may or may not count.
+    under a meter is undone there. `aclose` waits for that. Its other calls may or may not count.
     """
 
     acquire = _call(Calls.acquire)
@@ -187,6 +187,7 @@ class AsyncClient(BaseClient):
         """Finishes what cancelled tasks have left, and then does what `Client.close` does."""
         await self._driver.finish_chores()
         await self._driver.run(self._backlog.close())
+        await self._driver.run(self._releaser.close())
         await self._driver.close()
 
     @asynccontextmanager

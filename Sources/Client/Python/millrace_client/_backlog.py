@@ -24,6 +24,8 @@ from ._places import Bound
 from ._steps import Sleep, Steps, T, now
 
 MAXIMUM_ENTRIES = 10_000
+MAXIMUM_PRECAUTIONS = 1000
+"""A precaution is dropped if there are so many entries, so that it never takes the room of one that matters."""
 MAXIMUM_THREADS = 8
 IDLE_SECONDS = 5
 FULL_PAUSE_SECONDS = 1
@@ -53,6 +55,8 @@ class Entry:
     task: Task[Any]
     ends_at: float
     result: Future[Any]
+    is_precaution: bool
+    """It probably changes no bill. So closing does not wait for it, and its failure is not reported."""
     turn: threading.Lock = field(default_factory=threading.Lock)
     """Whoever works on the entry holds this. It stays locked once there is a result."""
 
@@ -75,8 +79,8 @@ class Crew:
 
     def add(self, entry: Entry) -> None:
         with self._lock:
-            if len(self.entries) >= MAXIMUM_ENTRIES:
-                return self._fail(entry, Overloaded(f"{MAXIMUM_ENTRIES} others are waiting for the cluster"))
+            if len(self.entries) >= (MAXIMUM_PRECAUTIONS if entry.is_precaution else MAXIMUM_ENTRIES):
+                return self._fail(entry, Overloaded(f"{len(self.entries)} others are waiting for the cluster"))
             self.entries.add(entry)
             return self._enqueue(entry)
 
@@ -102,8 +106,11 @@ class Crew:
                     threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
                     self._threads += 1
 
+    def owed(self) -> list[Entry]:
+        return [entry for entry in list(self.entries) if not entry.is_precaution]
+
     def drain(self, deadline: float) -> Steps[None]:
-        while self.entries and now() < deadline:
+        while self.owed() and now() < deadline:
             with self._lock:
                 has_no_thread = self._threads == 0
             if has_no_thread:
@@ -113,7 +120,7 @@ class Crew:
             yield Sleep(0.01)
 
     def close(self) -> None:
-        names = [entry.name for entry in list(self.entries)]  # Once it is closed, the threads drop them.
+        names = [entry.name for entry in self.owed()]  # Once it is closed, the threads drop them.
         self.closed.set()
         self.driver.close()
         if names:
@@ -173,7 +180,8 @@ class Crew:
                 self._queue.put(self._no_room.popleft())
 
     def _fail(self, entry: Entry, error: Exception) -> None:
-        log.warning("%s has failed, so the bill may differ: %s", entry.name, error)
+        if not entry.is_precaution:
+            log.warning("%s has failed, so the bill may differ: %s", entry.name, error)
         entry.result.set_exception(error)
 
 
@@ -193,14 +201,14 @@ class Backlog:
         self._tls = tls
         self._crews: dict[int, Crew] = {}
 
-    def add(self, name: str, task: Task[T]) -> Ticket[T]:
+    def add(self, name: str, task: Task[T], *, is_precaution: bool = False) -> Ticket[T]:
         """Never blocks. `name` is for the log, so it omits the customer's key, which may be a secret."""
         result: Future[T] = Future()
         result.set_running_or_notify_cancel()  # Now a caller that stops waiting cannot cancel it.
         if (crew := self._crews.get(process := os.getpid())) is None:
             crew = self._crews.setdefault(process, Crew(self._tls))
             _crews[crew] = process
-        crew.add(entry := Entry(name, task, now() + KEPT_SECONDS, result))
+        crew.add(entry := Entry(name, task, now() + KEPT_SECONDS, result, is_precaution))
         return Ticket(result, partial(crew.attend, entry))
 
     def watch(self, work: Unfinished) -> None:
@@ -221,7 +229,7 @@ class Backlog:
             for work in filter(self.is_watching, _unfinished.copy()):
                 work.interrupt()
             crew = self._crews.get(os.getpid())
-            if crew is None or not crew.entries or now() >= deadline:
+            if crew is None or not crew.owed() or now() >= deadline:
                 break
             yield from crew.drain(deadline)
         if crew := self._crews.pop(os.getpid(), None):
@@ -240,7 +248,7 @@ def _close_all() -> None:
     while True:  # Greenlets and daemon threads may begin more streams during the wait.
         with suppress(SystemExit):  # At Ctrl-C, a worker of gunicorn gets two signals, and exits for each.
             _drop_all()
-            busy = [crew for crew in _open_crews() if crew.entries]
+            busy = [crew for crew in _open_crews() if crew.owed()]
             if not busy or now() >= deadline:
                 break
             for crew in busy:

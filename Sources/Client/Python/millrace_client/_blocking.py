@@ -141,9 +141,11 @@ class Client(BaseClient):
     def close(self) -> None:
         """Commits the progress of open streams, waits up to 3 seconds for that and for pending undos, and disconnects.
 
+        It also takes up to a second to tell the nodes which ids they may forget.
         A later call opens new connections. The `progress` of those streams raises `InvalidCall` from now on.
         """
         self._driver.run(self._backlog.close())
+        self._driver.run(self._releaser.close())
         self._driver.close()
 
     def __enter__(self) -> Self:

@@ -8,7 +8,7 @@ from ._cluster import Cluster
 from ._encoding import MAXIMUM_ID_BYTES, call_id, present, target
 from ._errors import ClusterFull, InvalidCall
 from ._exchange import Answer, Call, Lane
-from ._steps import Steps
+from ._steps import Steps, now
 from ._undo import Invocation
 
 Ended: TypeAlias = Literal["cancelled", "committed", "expired"]
@@ -19,7 +19,7 @@ class Booking:
 
     The ids of its commit, charges and cancel follow from its own id. So each of them counts once, even if another
     process repeats the reservation with its idempotency key and commits again. `is_shared` says that this can
-    happen, since the application has chosen that key.
+    happen, since the application has chosen that key. Otherwise the ids of the commit and the cancel are automatic.
     """
 
     def __init__(
@@ -34,6 +34,8 @@ class Booking:
         self._invocation = invocation
         self._request = request
         self._is_shared = is_shared
+        self._is_settling = False
+        """A commit or a cancel has begun."""
         self._successor: Booking | None = None
         self._rest: Decision | None = None
         """The charge of the tokens above the reservation, if it has preceded the commit."""
@@ -156,7 +158,13 @@ class Booking:
     def _settle(self, step: str, body: dict[str, Any] | None, timeout: float) -> Steps[Answer]:
         path = target("reserve", str(self.id), step)
         call = Call("POST", path, ("returned",), body, self._id_of(step), lane=Lane.FIRST)
-        return self._cluster.ask(call, timeout, only=self._node)
+        if not self._is_shared:
+            call.automatic_id = call.idempotency_key
+        is_first, self._is_settling = not self._is_settling, True
+        answer = yield from self._cluster.ask(call, timeout, only=self._node)
+        if answer.status == 200:
+            self._invocation.finish(*[self._id_of(step)] if is_first and answer.is_the_only_one(call, now()) else [])
+        return answer
 
     def report(self, used: list[int]) -> Steps[object]:
         path = target("reserve", str(self.id), "progress")

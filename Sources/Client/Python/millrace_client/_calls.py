@@ -1,15 +1,14 @@
 """The calls of both clients, without their I/O."""
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 from typing import Any, Literal, Unpack
 
 from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
-from ._backlog import Backlog
 from ._booking import Booking
 from ._changes import KeyChange, fields_of
-from ._cluster import Cluster
 from ._encoding import (
     call_id,
     checked_count,
@@ -20,17 +19,19 @@ from ._encoding import (
     milliseconds,
     present,
     rule_segment,
+    shown_id,
     target,
     time_text,
 )
 from ._errors import InvalidCall
 from ._exchange import Call
 from ._journal import JournalPage, journal_page_of
+from ._kinds import Kinds, Subject
 from ._lists import notice_pages, pages
 from ._reservation import Hold
 from ._slot import Lease
 from ._steps import Steps
-from ._undo import Invocation, Runner
+from ._undo import Invocation, Means
 
 ACQUIRE = target("acquire")
 
@@ -51,10 +52,10 @@ class Permit:
 class Calls:
     """The clients publish these methods, with their signatures and docstrings."""
 
-    def __init__(self, cluster: Cluster, backlog: Backlog, exactly_once: bool, runner: Runner) -> None:
-        self._cluster = cluster
-        self._backlog = backlog
-        self._runner = runner
+    def __init__(self, means: Means, exactly_once: bool) -> None:
+        self._means = means
+        self._cluster = means.cluster
+        self._kinds = Kinds()
         self._exactly_once = checked_flag("exactly_once", exactly_once)
 
     def acquire(
@@ -76,17 +77,19 @@ class Calls:
         """Takes tokens of a key. A cost of 0 only looks.
 
         The call may `wait` that many seconds for its turn. By default, the rule's `onLimit` says how long it may.
-        With `exactly_once` or an `idempotency_key`, the call is billed once if it is allowed, and otherwise not at all.
-        Without them, a call whose answer is lost may count more than once.
-        `labels` go into the rule's journal, and imply `exactly_once`.
+        Under a meter, the call is billed once if it is allowed, and otherwise not at all. A meter is a rule with a
+        quota of over a minute, `blockFor` or a journal, and without `lend`. Any other rule is a guard. There, a call
+        whose answer is lost may count more than once, unless it has `exactly_once`, `labels` or an `idempotency_key`.
+        `labels` go into the rule's journal.
 
         With `fail_fast`, the call raises `Unavailable` at once if an earlier such call has found that no node decides,
         and none has come back since. Use it while a visitor is waiting.
         """
         body = _permit(rule, key, cost, plan) | _options(priority, details, labels)
-        own_id = self._id(exactly_once, idempotency_key, body)
-        call = Call("POST", ACQUIRE, ("allowed",), body, own_id, wait, may_be_delayed=True, fails_fast=fail_fast)
-        return self._acquire(call, idempotency_key, timeout)
+        call = Call("POST", ACQUIRE, ("allowed",), body, None, wait, may_be_delayed=True, fails_fast=fail_fast)
+        if self._needs_key(exactly_once, idempotency_key, body):
+            return self._acquire_with_key(_with_key(call, idempotency_key), timeout)
+        return self._acquire(call, str(rule) if body["cost"] else None, timeout)
 
     def acquire_all(
         self,
@@ -101,11 +104,13 @@ class Calls:
         fail_fast: bool = False,
     ) -> Steps[Decision]:
         """Takes the tokens of up to 16 permits, or none."""
-        body = {"permits": _permits(permits)} | _options(priority, details, labels)
-        call = Call(
-            "POST", ACQUIRE, ("allowed",), body, self._id(exactly_once, idempotency_key, body), fails_fast=fail_fast
-        )
-        return self._acquire(call, idempotency_key, timeout)
+        each = _permits(permits)
+        body = {"permits": each} | _options(priority, details, labels)
+        call = Call("POST", ACQUIRE, ("allowed",), body, fails_fast=fail_fast)
+        if self._needs_key(exactly_once, idempotency_key, body):
+            return self._acquire_with_key(_with_key(call, idempotency_key), timeout)
+        rules = tuple(str(permit["rule"]) for permit in each)
+        return self._acquire(call, rules if any(permit["cost"] for permit in each) else None, timeout)
 
     def reserve(
         self,
@@ -396,9 +401,9 @@ class Calls:
         call = Call("POST", target("journal", "acknowledge"), ("waiting",), present(through=cursor, reader=reader))
         return int((yield from self._cluster.ask(call, timeout)).checked()["waiting"])
 
-    def _id(self, exactly_once: bool | None, given: str | None, body: dict[str, Any]) -> str | None:
+    def _needs_key(self, exactly_once: bool | None, given: str | None, body: dict[str, Any]) -> bool:
         is_wanted = self._exactly_once if exactly_once is None else checked_flag("exactly_once", exactly_once)
-        return call_id(given) if is_wanted or given is not None or "labels" in body else None
+        return is_wanted or given is not None or "labels" in body
 
     def _change(
         self, key: str, method: str, path: str, body: dict[str, Any] | None, given_id: str | None, timeout: float | None
@@ -407,12 +412,30 @@ class Calls:
         state = (yield from self._cluster.ask(call, timeout)).checked()
         return key_state_of(state, key) if "limits" in state else None
 
-    def _acquire(self, call: Call, given_id: str | None, timeout: float | None) -> Steps[Decision]:
+    def _acquire(self, call: Call, subject: Subject | None, timeout: float | None) -> Steps[Decision]:
+        """A call that only looks has no `subject`, and needs no id."""
         checked_flag("fail_fast", call.fails_fast)
-        if call.idempotency_key is None:
+        if subject is None:
             return decision_of((yield from self._cluster.ask(call, timeout)))
-        invocation = Invocation(self._cluster, self._backlog, call, self._runner, given_id is None)
-        return decision_of((yield from invocation.ask(timeout)), invocation)
+        is_metered = self._kinds.is_metered(subject)
+        # A counter or a generator would repeat its ids in a fork, or in a clone of the machine.
+        call.automatic_id, call.is_metered = os.urandom(16).hex(), is_metered is True
+        invocation = Invocation(self._means, call, is_metered is False)
+        answer = yield from invocation.ask(timeout)
+        is_remembered = "remembered" in answer.body
+        if is_remembered is not is_metered:
+            self._kinds.learn(subject, answer.body)
+        if not is_remembered:
+            return decision_of(answer)
+        invocation.finish()
+        return decision_of(answer, invocation)
+
+    def _acquire_with_key(self, call: Call, timeout: float | None) -> Steps[Decision]:
+        checked_flag("fail_fast", call.fails_fast)
+        invocation = Invocation(self._means, call)
+        answer = yield from invocation.ask(timeout)
+        invocation.finish()
+        return decision_of(answer, invocation)
 
     def _reserve(
         self,
@@ -427,11 +450,20 @@ class Calls:
         if on_expiry not in (None, "all", "progress"):
             raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
         body |= {"ttlMs": milliseconds(checked_seconds("ttl", ttl)), "onExpiry": on_expiry or "progress"}
-        call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
-        invocation = Invocation(self._cluster, self._backlog, call, self._runner, given_id is None)
+        call = Call("POST", target("reserve"), ("allowed",), body, fails_fast=fail_fast)
+        invocation = Invocation(self._means, _with_key(call, given_id))
         answer = yield from invocation.ask(timeout)
         booking = Booking(self._cluster, invocation, body, answer, is_shared=given_id is not None)
-        return Hold(booking, self._backlog, self._cluster.timeout, is_stream=on_expiry == "progress")
+        return Hold(booking, self._means.backlog, self._cluster.timeout, is_stream=on_expiry == "progress")
+
+
+def _with_key(call: Call, given: str | None) -> Call:
+    """An id of the client's goes into both fields. Then any rule uses it, and it can be released."""
+    if given is None:
+        call.idempotency_key = call.automatic_id = shown_id()
+    else:
+        call.idempotency_key = call_id(given)
+    return call
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:

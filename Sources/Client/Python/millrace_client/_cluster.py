@@ -10,8 +10,9 @@ from ._encoding import checked_seconds
 from ._errors import ClusterFull, Overloaded, Unavailable
 from ._exchange import FULL, Answer, Call, Health, Lane, Node, patience_ms
 from ._http import reason_of
-from ._joining import Batch
+from ._joining import BATCH, MAXIMUM_BYTES, Batch
 from ._places import Bound
+from ._released import Released
 from ._steps import TIMEOUT_SLICES, Attempt, AwaitPlace, GiveBack, Outcome, Sleep, Spawn, Steps, TakePlace, chance, now
 
 VERSION = "0.6.0"
@@ -53,6 +54,7 @@ class Cluster:
         self, nodes: Sequence[Node], token: str | None, timeout: float, attempt_timeout: float, bound: Bound
     ) -> None:
         self.timeout = timeout
+        self.released = Released()
         self._nodes = nodes
         self._attempt_timeout = attempt_timeout
         self._bound = bound
@@ -93,6 +95,14 @@ class Cluster:
             return answer
         call.wait = wait = answer.body["delayMs"] / 1000
         return (yield from self._repeat_alone(call, wait, timeout, only))
+
+    def send_released(self, timeout: float) -> Steps[bool]:
+        """Sends one batch of ids without calls, once, and returns whether a node has taken any."""
+        if not (ids := self.released.take(MAXIMUM_BYTES)):
+            return False
+        call = Call("POST", BATCH, ("answers",), {"release": ids})
+        outcome = yield from self._send_alone(self._prepare(call, self._round(), 0, timeout))
+        return isinstance(outcome, Answer) and outcome.status == 200
 
     def _note_delay(self, call: Call, answer: Answer, timeout: float) -> Answer | None:
         """No call waits in a batch. Returns the answer if an ordinary request would get it too."""
@@ -215,7 +225,8 @@ class Cluster:
 
     def _prepare(self, call: Call, nodes: list[Node], wait: float, timeout: float, entry: str = "") -> Attempt:
         slices = 1 if call.lane == Lane.RENEWAL else TIMEOUT_SLICES
-        return Attempt(call, nodes, self._fields, wait, timeout, slices, entry)
+        call.requests += 1
+        return Attempt(call, nodes, self._fields, wait, timeout, slices, entry, self.released)
 
     def _send_alone(self, attempt: Attempt) -> Steps[Outcome]:
         """Of the healthiest nodes, it takes the leader or a random one. One that has its share of calls comes later."""

@@ -17,6 +17,8 @@ MAXIMUM_ID_BYTES = 255
 MAXIMUM_DURATION = 30 * 366 * 86400
 """In seconds. A greater number is probably a Unix time."""
 
+_SHOWN_ID = re.compile("[0-9a-f]{8}-[0-9a-f]{4}-8a1d-8[0-9a-f]{3}-[0-9a-f]{12}")
+
 
 def _is_text(value: object, maximum_bytes: int) -> bool:
     try:
@@ -93,6 +95,16 @@ def call_id(given: str | None) -> str:
             f"an idempotency key must be a str of 1 to {MAXIMUM_ID_BYTES} bytes in UTF-8, without lone surrogates"
         )
     return given
+
+
+def shown_id() -> str:
+    """An automatic id that an error may show to the application: a UUID of version 8, which `is_shown_id` knows."""
+    text = os.urandom(14).hex()
+    return f"{text[:8]}-{text[8:12]}-8a1d-8{text[13:16]}-{text[16:]}"
+
+
+def is_shown_id(text: str) -> bool:
+    return _SHOWN_ID.fullmatch(text) is not None
 
 
 def idempotency_field(text: str) -> str:

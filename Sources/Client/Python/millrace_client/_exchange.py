@@ -9,13 +9,15 @@ from urllib.parse import unquote
 
 from ._encoding import idempotency_field, milliseconds, present, target
 from ._errors import InvalidCall
-from ._http import Endpoint
+from ._http import REPLAYED_FIELD, Endpoint
 
 PROBLEM_PREFIX = "urn:millrace:problem:"
 TOO_LARGE = (413, 414, 431)
 """With these statuses, a proxy says that the body, the URL or the head is too large. A repeat would be too."""
 FULL = ("journal-full", "ids-full")
 """These problems have the status 503, but are the whole cluster's verdict. Another node would say the same."""
+PROMPT_SECONDS = 0.25
+"""A slower answer may hide that a proxy has repeated the request, whose first copy is still in some network."""
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 _VERBS = {target(verb): f'"do":"{verb}"' for verb in ("acquire", "reserve", "charge", "undo")}
@@ -41,7 +43,7 @@ class Node:
         self.endpoint = endpoint
         self.health: int = Health.GOOD
         self.leads = False
-        """Its last answer to a lone call with an idempotency key came from the leader, and it has not failed since."""
+        """Its last answer to a lone call that needs the log came from the leader, and it has not failed since."""
         self.probe_at = 0.0
         self.attempts: set[object] = set()
         """Those under way. Unlike a number, a set needs no lock."""
@@ -78,6 +80,12 @@ class Call:
     """Tells this invocation from others with the same idempotency key."""
     is_in_doubt: bool = False
     """An attempt may have reached a node, and has no verdict."""
+    automatic_id: str | None = None
+    """Only a meter uses it, unless the idempotency key has the same text. It needs no escaping."""
+    is_metered: bool = False
+    """Its rule is known to use the automatic id."""
+    requests: int = 0
+    """How many attempts have begun."""
 
     def request(self, node: Node, fields: str, wait: float, timeout: float) -> bytes:
         """An attempt that may still wait for this long. `fields` are the header lines that all calls have."""
@@ -90,6 +98,8 @@ class Call:
             target += f"{'&' if '?' in target else '?'}waitMs={milliseconds(wait)}"
         if self.idempotency_key is not None:
             fields += f"Idempotency-Key: {idempotency_field(self.idempotency_key)}\r\n"
+        if self.automatic_id is not None:
+            fields += f"Millrace-Call: {self.automatic_id}\r\n"
         if self.attempt is not None:
             fields += f"Millrace-Attempt: {self.attempt}\r\n"
         if body is None:
@@ -106,15 +116,20 @@ class Call:
         if (key := self.idempotency_key) is not None:
             # A node drops one pair of quotes around it.
             members += ',"idempotencyKey":' + _quoted(f'"{key}"' if key[0] == '"' else key)
+        if self.automatic_id is not None:
+            members += f',"automaticId":"{self.automatic_id}"'
         if self.attempt is not None:
             members += f',"attempt":"{self.attempt}"'
         if self.wait is not None:
             members += ',"waitMs":0'
         return f"{{{members}{_members_of(self.body or {})}}}"
 
+    def needs_log(self) -> bool:
+        return self.is_metered or self.idempotency_key is not None
+
     def prefers(self, node: Node) -> bool:
         """Whether a request of its own should go there. Any other node would pass the call on to the leader."""
-        return node.leads and self.idempotency_key is not None
+        return node.leads and self.needs_log()
 
     def look(self) -> "Call":
         """A call that counts nothing, for the first permit of this call."""
@@ -135,7 +150,7 @@ class Answer:
     node: Node
     sent_at: float
     is_from_leader: bool | None = None
-    """None unless the request had an idempotency key. Only then does a node name the leader."""
+    """None unless the request was for a lone call that needs the log. Only then does a node name the leader."""
     problem: str | None = field(init=False, default=None)
 
     def __post_init__(self) -> None:
@@ -158,6 +173,10 @@ class Answer:
     def complaint(self) -> str:
         """What its problem is, and what to do."""
         return f"{self.body.get('detail')}; {self.body.get('remedy')}"
+
+    def is_the_only_one(self, call: Call, now: float) -> bool:
+        """Whether no other copy of the call can be under way."""
+        return call.requests == 1 and now - self.sent_at < PROMPT_SECONDS and REPLAYED_FIELD not in self.headers
 
     def is_verdict_on(self, call: Call) -> bool:
         if self.problem in FULL or (self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects)):

@@ -3,6 +3,7 @@
 The repeats are above this, so a joined attempt ends as a lone one does: with an `Answer`, or with an `OSError`.
 """
 
+import json
 import math
 from collections.abc import Sequence
 from typing import Any, Protocol
@@ -37,9 +38,11 @@ class Batch:
         if len(attempts) == 1:
             request = first.call.request(node, first.fields, first.wait, first.timeout)
         else:
-            body = '{"calls":[' + ",".join([attempt.entry for attempt in attempts]) + "]}"
+            body = '{"calls":[' + ",".join([attempt.entry for attempt in attempts]) + "]"
+            if first.released.ids and (ids := first.released.take(MAXIMUM_BYTES - len(body))):
+                body += ',"release":' + json.dumps(ids, separators=(",", ":"))
             fields = first.fields + "Content-Type: application/json\r\n"
-            request = node.endpoint.request("POST", BATCH, fields, body.encode())
+            request = node.endpoint.request("POST", BATCH, fields, f"{body}}}".encode())
         for attempt in attempts:
             attempt.node = node
         self._request = request
@@ -55,7 +58,7 @@ class Batch:
     def _read(self, response: Response) -> bool:
         node, count, status, body = self.node, len(self.attempts), response.status, json_object(response.content)
         if count == 1:
-            leads = None if self.attempts[0].call.idempotency_key is None else response.is_from_leader()
+            leads = response.is_from_leader() if self.attempts[0].call.needs_log() else None
             self._outcomes = [Answer(status, response.usual_headers(), body, node, self.sent_at, leads)]
         elif status == 200 and _are_answers(each := body.get("answers", []), count):
             self._outcomes = [Answer(one["status"], one.get("headers", {}), one, node, self.sent_at) for one in each]

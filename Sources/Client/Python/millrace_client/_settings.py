@@ -12,7 +12,8 @@ from ._errors import InvalidCall
 from ._exchange import Node
 from ._http import Endpoint
 from ._places import DEFAULT_BOUND, Bound
-from ._undo import Runner
+from ._releaser import Releaser
+from ._undo import Means, Runner
 
 
 class BaseClient:
@@ -35,7 +36,8 @@ class BaseClient:
             nodes: The nodes' HTTP addresses, as HOST:PORT or as URLs. One text may have several, with commas.
             token: The access token, if the nodes ask for one.
             ca: The PEM file of the cluster's own certificate authority. With it, all nodes are called over TLS.
-            exactly_once: Gives each `acquire` an id, so that only allowed calls are billed, once. It needs the log.
+            exactly_once: Makes each `acquire` exact under guards too, which then need the log. Under a meter, only
+                allowed calls are billed, once, whatever this says.
             timeout: For how many seconds a call is repeated, beyond its `wait`.
             attempt_timeout: For how many seconds a node may be silent, beyond the call's `wait`. An attempt never
                 gets more than a third of the call's timeout. Lists and `set_keys` always get that third.
@@ -65,7 +67,8 @@ class BaseClient:
         bound = Bound(max_in_flight, len(members))
         cluster = Cluster([Node(member) for member in members], token, *times, bound)
         self._backlog = Backlog(tls)
-        self._calls = Calls(cluster, self._backlog, exactly_once, self._open(tls, bound))
+        self._releaser = Releaser(cluster, tls)
+        self._calls = Calls(Means(cluster, self._backlog, self._releaser, self._open(tls, bound)), exactly_once)
 
     def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> Runner:
         """Makes the driver."""

@@ -1,4 +1,4 @@
-"""Which calls of a limiter need an id, so that a later limiter that stops the request can undo them."""
+"""Which calls of a limiter need `exactly_once`, so that a later limiter that stops the request can undo them."""
 
 from collections.abc import Awaitable, Callable, Sequence
 
@@ -9,9 +9,9 @@ from ._calls import Permit
 class Stacking:
     """Each limiter has one.
 
-    A limiter cannot see which others lie behind it, so it reckons with them if the process has made any. An id costs
-    the cluster a write and memory, and would move a rule with only a rate to the log. So only calls that can be billed
-    get one.
+    A limiter cannot see which others lie behind it, so it reckons with them if the process has made any. Any call under
+    a meter can be undone, but a guard may have a quota too, such as 100 a minute. `exactly_once` moves a guard to the
+    log, and costs a meter nothing. So calls under a quota get it, and calls under only a rate do not.
     """
 
     limiters = 0

@@ -13,6 +13,7 @@ from typing import Any, TypeAlias, TypeVar
 
 from ._exchange import Answer, Call, Node
 from ._http import Endpoint, Response
+from ._released import Released
 
 T = TypeVar("T")
 
@@ -49,6 +50,8 @@ class Attempt:
     slices: int
     entry: str
     """The call as an item of a batch."""
+    released: Released
+    """A batch takes these along."""
     node: Node | None = None
     """None until the request leaves."""
 

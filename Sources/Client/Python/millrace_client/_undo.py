@@ -4,14 +4,16 @@ import asyncio
 import concurrent.futures
 import os
 from collections.abc import Callable, Generator
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from typing import Any, Literal
 
 from ._backlog import Backlog, Ticket
 from ._cluster import Cluster
-from ._encoding import target
+from ._encoding import is_shown_id, target
 from ._errors import InvalidCall
 from ._exchange import Answer, Call, Lane
+from ._releaser import Receipt, Releaser
 from ._steps import Steps, now
 
 
@@ -67,63 +69,81 @@ class StartedUndo(Undo):
         return self._ticket.result.result() if self._ticket.result.done() else Undo(outcome="pending")
 
 
+@dataclass(frozen=True, slots=True)
+class Means:
+    """The parts of a client that its invocations use."""
+
+    cluster: Cluster
+    backlog: Backlog
+    releaser: Releaser
+    runner: Runner
+
+
 class Invocation:
-    """An acquire or a reserve that has an idempotency key, with all its attempts."""
+    """An acquire or a reserve that has an id, with all its attempts.
 
-    __slots__ = ("_backlog", "_call", "_cluster", "_runner", "is_withdrawn")
+    Whatever could still repeat or undo the call has a reference to this. So its receipt lasts as long as they do.
+    """
 
-    def __init__(
-        self, cluster: Cluster, backlog: Backlog, call: Call, runner: Runner, has_new_id: bool = False
-    ) -> None:
+    __slots__ = ("_call", "_is_guarded", "_means", "_receipt", "is_withdrawn")
+
+    def __init__(self, means: Means, call: Call, is_guarded: bool = False) -> None:
+        """`is_guarded` says that the call's rules have so far ignored an automatic id."""
         self.is_withdrawn = False
         """The application has asked for an undo."""
-        self._cluster = cluster
-        self._backlog = backlog
+        self._means = means
         self._call = call
-        self._runner = runner
-        # An id that was just drawn is random already, and a second draw is a system call.
-        call.attempt = call.idempotency_key[-12:] if has_new_id and call.idempotency_key else os.urandom(8).hex()
+        self._is_guarded = is_guarded
+        self._receipt: Receipt | None = None
+        """None if the nodes must go on remembering the call."""
+        if call.idempotency_key is not None:  # Only with an attempt can a node of 0.5.0 undo it.
+            call.attempt = _attempt_of(call.automatic_id) if call.automatic_id else os.urandom(8).hex()
 
     def ask(self, timeout: float | None) -> Steps[Answer]:
         """Unless the caller is told "allowed", this undoes what an unanswered attempt may have counted."""
-        stands = False
+        call, stands = self._call, False
+        if call.automatic_id is None and is_shown_id(call.idempotency_key or ""):
+            yield from self._take_back_predecessor(timeout)
         try:
-            answer = yield from self._cluster.ask(self._call, timeout)
+            answer = yield from self._means.cluster.ask(call, timeout)
             # A node that is cut off has a reservation of its own, so nobody would end the one in the log.
             stands = answer.status == 200 and not (answer.body.get("isolated") and "id" in answer.body)
+            if "remembered" in answer.body and call.automatic_id and answer.is_the_only_one(call, now()):
+                self._receipt = self._means.releaser.receipt(call.automatic_id)
             return answer
         finally:
-            if self._call.is_in_doubt and not stands:
+            if call.is_in_doubt and not stands:
                 self.discard()
+
+    def finish(self, *other_ids: str) -> None:
+        """The call needs no further request. Unless it is undone, its id and these are released when it is dropped."""
+        if self._receipt and self._call.automatic_id:
+            self._receipt.ids = (self._call.automatic_id, *other_ids)
 
     def anew(self) -> "Invocation":
         """Another invocation of the same call."""
         call = Call(
             "POST", self._call.target, ("allowed",), self._call.body, self._call.idempotency_key, lane=Lane.FIRST
         )
-        return Invocation(self._cluster, self._backlog, call, self._runner)
+        return Invocation(self._means, call)
 
     def discard(self) -> None:
         """Undoes a call that the application does not know to have counted."""
-        self._backlog.add(self._name, self._take_back_if_valid)
+        self._means.backlog.add(self._name, self._take_back_if_valid, is_precaution=self._is_guarded)
 
     def undo(self, *, may_block: bool = True) -> Undo:
         self.is_withdrawn = True
-        ticket = self._backlog.add(self._name, self.take_back)
+        self._keep_ids()
+        means = self._means
+        ticket = means.backlog.add(self._name, self.take_back)
         # As a plain number, the timeout also bounds the wait for a place.
-        timeout = float(self._cluster.timeout)
-        started = StartedUndo(outcome="pending", _ticket=ticket, _runner=self._runner, _timeout=timeout)
-        return started.waited() if self._runner.blocks and may_block else started
+        timeout = float(means.cluster.timeout)
+        started = StartedUndo(outcome="pending", _ticket=ticket, _runner=means.runner, _timeout=timeout)
+        return started.waited() if means.runner.blocks and may_block else started
 
     def take_back(self, timeout: float | None) -> Steps[Undo]:
-        call, body = self._call, self._call.body or {}
-        if not any(permit["cost"] for permit in body.get("permits", [body])):
-            return Undo(outcome="unknown")
-        undo = Call(
-            "POST", target("undo"), ("outcome",), body, call.idempotency_key, lane=Lane.FIRST, attempt=call.attempt
-        )
-        body = (yield from self._cluster.ask(undo, timeout)).checked()
-        return Undo(outcome=body["outcome"], reason=body.get("reason"))
+        self._keep_ids()
+        return (yield from self._send(self._undo_call(), timeout))
 
     @property
     def idempotency_key(self) -> str | None:
@@ -131,11 +151,45 @@ class Invocation:
 
     @property
     def _name(self) -> str:
-        return f"the undo of the call {self._call.idempotency_key!r}"
+        return f"the undo of the call {self._call.idempotency_key or self._call.automatic_id!r}"
+
+    def _keep_ids(self) -> None:
+        if receipt := self._receipt:
+            receipt.ids, self._receipt = (), None
+
+    def _undo_call(self) -> Call:
+        call = self._call
+        undo = Call("POST", target("undo"), ("outcome",), call.body, call.idempotency_key, lane=Lane.FIRST)
+        undo.attempt, undo.automatic_id = call.attempt, call.automatic_id
+        return undo
+
+    def _send(self, undo: Call, timeout: float | None) -> Steps[Undo]:
+        body = undo.body or {}
+        if not any(permit["cost"] for permit in body.get("permits", [body])):
+            return Undo(outcome="unknown")
+        body = (yield from self._means.cluster.ask(undo, timeout)).checked()
+        return Undo(outcome=body["outcome"], reason=body.get("reason"))
+
+    def _take_back_predecessor(self, timeout: float | None) -> Steps[None]:
+        """The application repeats a call with the id from its error, perhaps in another process.
+
+        That id was automatic, and is now the caller's own, so the nodes see two calls. The first one's undo may have
+        ended with its process.
+        """
+        key, fails_fast = str(self._call.idempotency_key), self._call.fails_fast
+        undo = replace(self._undo_call(), automatic_id=key, attempt=_attempt_of(key), fails_fast=fails_fast)
+        with suppress(InvalidCall):  # The call itself will say what is wrong.
+            yield from self._send(undo, timeout)
 
     def _take_back_if_valid(self, timeout: float) -> Steps[None]:
         try:
             yield from self.take_back(timeout)
         except InvalidCall as error:
-            if error.status in (401, 403):  # Otherwise the call itself was wrong.
+            # Otherwise the call itself was wrong, or a node of 0.5.0 has ignored its automatic id.
+            if error.status in (401, 403):
                 raise
+
+
+def _attempt_of(automatic_id: str) -> str:
+    """An automatic id is random already, and a second draw is a system call."""
+    return automatic_id[-12:]

@@ -29,7 +29,7 @@ class WSGIMiddleware(Gate):
     `timeout` are those of `acquire`. The application finds the decision in `environ["millrace.decision"]`.
 
     `count_if` gets the response's status, or 500 if the application fails before the first chunk of its body. If it
-    returns False, the call is undone. It implies `exactly_once`, as `labels` do.
+    returns False, the call is undone. That works under any rule with a quota.
     """
 
     app: WSGIApplication

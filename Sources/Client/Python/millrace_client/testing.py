@@ -1,7 +1,7 @@
 """A real cluster for the tests of an application.
 
 with cluster(rules="rules.yaml", date="2027-01-31") as nodes:
-    limiter = nodes.client(exactly_once=True)
+    limiter = nodes.client()
     nodes.skip("2d")
 """
 

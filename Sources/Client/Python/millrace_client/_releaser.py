@@ -1,0 +1,119 @@
+"""Tells the nodes to forget an automatic id, once nobody can repeat or undo its call.
+
+A late or lost release costs the nodes only memory. An early one could bill a call twice, or keep it from being undone.
+"""
+
+import os
+import ssl
+import threading
+from typing import ClassVar
+
+from ._blocking_driver import Driver
+from ._cluster import Cluster
+from ._places import Bound
+from ._steps import Steps, now
+
+LOOK_SECONDS = 2.0
+"""So often, a thread looks for ids that no batch of calls has taken along."""
+MANY_IDS = 256
+"""So many leave at the first look that finds them. Fewer leave at the second."""
+SENDING_SECONDS = 1.0
+
+
+class Releaser:
+    """Each client has one."""
+
+    def __init__(self, cluster: Cluster, tls: ssl.SSLContext | None) -> None:
+        self._cluster = cluster
+        self._tls = tls
+        self._couriers: dict[int, Courier] = {}
+
+    def receipt(self, automatic_id: str) -> "Receipt":
+        if (courier := self._couriers.get(process := os.getpid())) is None:
+            courier = self._couriers.setdefault(process, Courier(self._cluster, self._tls, process))
+        return Receipt(courier, automatic_id)
+
+    def close(self) -> Steps[None]:
+        """Sends what is released so far."""
+        if courier := self._couriers.pop(os.getpid(), None):
+            courier.closed.set()
+        yield from _flush(self._cluster)
+
+
+class Courier:
+    """The thread of one process, which runs while there are receipts or released ids."""
+
+    def __init__(self, cluster: Cluster, tls: ssl.SSLContext | None, process: int) -> None:
+        self.process = process
+        self.released = cluster.released
+        self.held: set[str] = set()
+        """The ids of the receipts that exist."""
+        self.closed = threading.Event()
+        self._cluster = cluster
+        self._tls = tls
+        self._running = threading.Lock()
+
+    def hold(self, automatic_id: str) -> None:
+        """The thread starts here, since starting it in a finalizer could deadlock."""
+        self.held.add(automatic_id)
+        if self._running.acquire(blocking=False):
+            try:
+                threading.Thread(target=self._work, name="millrace-releases", daemon=True).start()
+            except RuntimeError:  # A program that is exiting gets no more threads.
+                self._running.release()
+
+    def _work(self) -> None:
+        driver, seen = Driver(self._tls, Bound(1, nodes=1)), None
+        try:
+            while not self.closed.wait(LOOK_SECONDS) and self._goes_on():
+                if len(self.released.ids) >= MANY_IDS or (seen is not None and seen == self.released.oldest()):
+                    driver.run(_flush(self._cluster))
+                seen = self.released.oldest()
+        finally:
+            driver.close()
+
+    def _goes_on(self) -> bool:
+        """It gives up the lock before it looks, so that a new receipt either is seen or starts the next thread."""
+        self._running.release()
+        return bool(self.held or self.released.ids) and self._running.acquire(blocking=False)
+
+
+class Receipt:
+    """Stands for a call that the nodes remember. When the last reference to it is gone, it releases its `ids`.
+
+    After a fork, either process may still undo the call, so neither releases them.
+    """
+
+    __slots__ = ("_courier", "_forks_before", "_id", "ids")
+
+    forks: ClassVar[int] = 0
+    # When the interpreter exits, the module's globals may be gone before the last receipt.
+    _process = staticmethod(os.getpid)
+
+    def __init__(self, courier: Courier, automatic_id: str) -> None:
+        self.ids: tuple[str, ...] = ()
+        self._courier = courier
+        self._id = automatic_id
+        self._forks_before = self.forks
+        courier.hold(automatic_id)
+
+    def __del__(self) -> None:
+        """It takes no lock, since the garbage collector may run it in any thread, at any moment."""
+        courier = self._courier
+        if self._forks_before == self.forks and courier.process == self._process():
+            courier.released.ids.extend(self.ids)
+        courier.held.discard(self._id)
+
+
+def _flush(cluster: Cluster) -> Steps[None]:
+    deadline = now() + SENDING_SECONDS
+    while (left := deadline - now()) > 0 and (yield from cluster.send_released(left)):
+        pass
+
+
+def _note_fork() -> None:
+    Receipt.forks += 1
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_note_fork)
