@@ -23,10 +23,10 @@ BODY = {"rule": "api", "key": "ann", "cost": 1}
 
 
 def blocking_calls(nodes, redis_port):
-    peer, limiter, exact = redis.Redis("127.0.0.1", redis_port), nodes.client(), nodes.client(exactly_once=True)
+    peer, limiter = redis.Redis("127.0.0.1", redis_port), nodes.client()
     yield "redis-py", lambda: peer.incr("ann")
-    yield "acquire", lambda: limiter.acquire("api", "ann")
-    yield "acquire, exactly once", lambda: exact.acquire("bill", "ann")
+    yield "acquire, guard", lambda: limiter.acquire("api", "ann")
+    yield "acquire, meter", lambda: limiter.acquire("bill", "ann")
     if "--libraries" in sys.argv:
         import urllib3
 
@@ -45,8 +45,8 @@ async def async_calls(nodes, redis_port, to_close):
     to_close += [peer.aclose, limiter.aclose]
     calls = {
         "redis-py": lambda: peer.incr("ann"),
-        "acquire": lambda: limiter.acquire("api", "ann"),
-        "acquire, exactly once": lambda: limiter.acquire("bill", "ann", exactly_once=True),
+        "acquire, guard": lambda: limiter.acquire("api", "ann"),
+        "acquire, meter": lambda: limiter.acquire("bill", "ann"),
     }
     if "--libraries" in sys.argv:
         import aiohttp

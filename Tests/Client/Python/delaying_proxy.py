@@ -1,4 +1,4 @@
-"""A network in which attempts arrive after their callers have given up."""
+"""A network in which attempts arrive after their callers have given up, or arrive twice."""
 
 import http.client
 import random
@@ -7,14 +7,21 @@ import time
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+PATIENCE = 0.3
+
 
 class DelayingProxy:
-    """It stands in front of one node. It holds a `share` of the requests for `seconds`, and loses as many answers."""
+    """It stands in front of one node. It holds a `share` of the requests for `seconds`, and loses as many answers.
 
-    def __init__(self, node, seconds):
+    As many again it repeats at the `spare` node, and the caller sees only that answer. The first copy has then either
+    been answered, or is held beyond the proxy's patience.
+    """
+
+    def __init__(self, node, spare, seconds):
         self.share = 0
         self.under_way = set()
         self.lost_batches = 0
+        self.repeats = 0
         proxy, chance = self, random.Random()
 
         class Handler(BaseHTTPRequestHandler):
@@ -22,25 +29,24 @@ class DelayingProxy:
             disable_nagle_algorithm = True
 
             def forward(self):
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                request = self.command, self.path, self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                request += (dict(self.headers),)
                 self.close_connection = True
-                proxy.under_way.add(self)
-                with (
-                    suppress(OSError, http.client.HTTPException),
-                    closing(http.client.HTTPConnection(node)) as upstream,
-                ):
-                    if chance.random() < proxy.share:
-                        time.sleep(seconds)
-                    upstream.request(self.command, self.path, body, dict(self.headers))
-                    answer = upstream.getresponse()
-                    content = answer.read()
-                    if chance.random() >= proxy.share:
-                        fields = "".join(f"{name}: {value}\r\n" for name, value in answer.getheaders())
-                        self.wfile.write(f"HTTP/1.1 {answer.status} -\r\n{fields}\r\n".encode() + content)
-                        self.close_connection = False
-                    elif self.path == "/v1/batch" and answer.status == 200:
-                        proxy.lost_batches += 1
-                proxy.under_way.discard(self)
+                if chance.random() < proxy.share:
+                    proxy.repeats += 1
+                    if chance.random() < 0.5:
+                        proxy._send(node, request)
+                    else:
+                        threading.Thread(target=proxy._send, args=[node, request, seconds], daemon=True).start()
+                        time.sleep(PATIENCE)
+                    answer = proxy._send(spare, request)
+                else:
+                    answer = proxy._send(node, request, seconds if chance.random() < proxy.share else 0)
+                if answer and chance.random() >= proxy.share:
+                    self.wfile.write(answer)
+                    self.close_connection = False
+                elif answer and self.path == "/v1/batch" and answer.startswith(b"HTTP/1.1 200"):
+                    proxy.lost_batches += b'"calls"' in request[2]
 
             do_GET = do_POST = forward
 
@@ -57,3 +63,16 @@ class DelayingProxy:
     def close(self):
         self._server.shutdown()
         self._server.server_close()
+
+    def _send(self, node, request, delay=0):
+        """The node's whole response, or None."""
+        self.under_way.add(copy := object())
+        response = None
+        with suppress(OSError, http.client.HTTPException), closing(http.client.HTTPConnection(node)) as upstream:
+            time.sleep(delay)
+            upstream.request(*request)
+            answer = upstream.getresponse()
+            fields = "".join(f"{name}: {value}\r\n" for name, value in answer.getheaders())
+            response = f"HTTP/1.1 {answer.status} -\r\n{fields}\r\n".encode() + answer.read()
+        self.under_way.discard(copy)
+        return response

@@ -10,6 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 DROP = "closes the connection without an answer"
 HANG = "never answers"
 ALLOWED = (200, {"allowed": True, "limit": 5, "remaining": 4, "retryAfterMs": 0, "resetAfterMs": 1500})
+REMEMBERED = (200, {**ALLOWED[1], "remembered": True})
 RESERVED = (200, {**ALLOWED[1], "id": "abc"})
 REFUSED = (429, {**ALLOWED[1], "allowed": False, "remaining": 0, "retryAfterMs": 2500}, {"Retry-After": "3"})
 SETTLED = (200, {"committed": 1, "returned": 2})
@@ -48,7 +49,7 @@ class Request:
         """A call of this batch, as the request that it stands for."""
         body = dict(call)
         verb, id = body.pop("do", "acquire"), body.pop("id", None)
-        names = {"idempotencyKey": "Idempotency-Key", "attempt": "Millrace-Attempt"}
+        names = {"idempotencyKey": "Idempotency-Key", "automaticId": "Millrace-Call", "attempt": "Millrace-Attempt"}
         headers = self.headers | {field: body.pop(name) for name, field in names.items() if name in body}
         path = f"/v1/reserve/{id}/{verb}" if id else f"/v1/{verb}"
         return Request(self.node, "POST", path, headers, body or None, self.connection, is_joined=True)
@@ -56,6 +57,10 @@ class Request:
     @property
     def id(self):
         return self.headers.get("Idempotency-Key")
+
+    @property
+    def automatic_id(self):
+        return self.headers.get("Millrace-Call")
 
 
 class MockNodes:
@@ -66,7 +71,7 @@ class MockNodes:
     the lists `undos` and `undo_answers`.
 
     Each call of a batch is a request of its own there, and `batches` has the whole requests. If a call gets no proper
-    answer, so does its batch. `batch_answers` are for the next whole batches.
+    answer, so does its batch. `batch_answers` are for the next whole batches. `released` has their releases.
     """
 
     def __init__(self, count, address=("127.0.0.1", 0)):
@@ -76,6 +81,7 @@ class MockNodes:
         self.undos = []
         self.batches = []
         self.batch_answers = []
+        self.released = []
         self.probes = []
         self.ready = set()
         self._lock = threading.Lock()
@@ -100,10 +106,11 @@ class MockNodes:
         if request.path != "/v1/batch":
             return self._resolve(self._note(request), request)
         self.batches.append(request)
+        self.released += request.body.get("release", [])
         if self.batch_answers:
             return self._resolve(self.batch_answers.pop(0), request)
-        calls = [request.part(call) for call in request.body["calls"]]
-        with ThreadPoolExecutor(min(len(calls), 16)) as threads:
+        calls = [request.part(call) for call in request.body.get("calls", [])]
+        with ThreadPoolExecutor(min(len(calls), 16) or 1) as threads:
             answers = list(threads.map(self._resolve, [self._note(call) for call in calls], calls))
         for answer in answers:
             if not isinstance(answer, tuple):

@@ -7,8 +7,11 @@ import random
 import shutil
 import socket
 import subprocess
+import threading
 from contextlib import closing
 from pathlib import Path
+
+from relay import Relay
 
 from mock_nodes import eventually
 
@@ -63,12 +66,17 @@ def free_dev_offset():
 
 
 class RealNodes:
-    def __init__(self, folder, count, *flags, tls=None, rules=RULES, key_memory="64MiB"):
+    def __init__(self, folder, count, *flags, tls=None, rules=RULES, key_memory="64MiB", has_relays=False):
+        """With relays, the nodes are cut off from each other while `are_linked` is clear."""
         assert os.access(BINARY, os.X_OK), f"build {BINARY}, or set MILLRACE_BINARY"
-        ports = free_ports(2 * count)
+        ports = free_ports(3 * count)
         self.ports = ports[:count]
         self.addresses = [f"127.0.0.1:{port}" for port in self.ports]
-        self.peers = [f"127.0.0.1:{port}" for port in ports[count:]]
+        self.peers = [f"127.0.0.1:{port}" for port in ports[count : 2 * count]]
+        self.are_linked = threading.Event()
+        self.are_linked.set()
+        self._listeners = ports[2 * count :] if has_relays else []
+        self._relays = [Relay(ports[count + i], port, self.are_linked) for i, port in enumerate(self._listeners)]
         self.processes = {}
         self._folder, self._tls = folder, tls
         (folder / "rules.yaml").write_text(rules)
@@ -77,6 +85,7 @@ class RealNodes:
 
     def start(self, node):
         own = ["--node", str(node + 1), "--data", f"data-{node}", "--http", self.addresses[node]]
+        own += ["--listen", f"127.0.0.1:{self._listeners[node]}"] if self._listeners else []
         with open(self._folder / f"node-{node}.log", "a") as log:
             command = [BINARY, "serve", *own, *self._flags]
             self.processes[node] = subprocess.Popen(command, cwd=self._folder, env=ENVIRONMENT, stdout=log, stderr=log)
@@ -118,6 +127,13 @@ class RealNodes:
             connection.request("GET", f"/v1/check/{rule}", headers=headers)
             assert connection.getresponse().status in (200, 204)
 
+    def metric(self, name):
+        with closing(http.client.HTTPConnection(self.addresses[0], timeout=30)) as connection:
+            connection.request("GET", "/metrics")
+            lines = connection.getresponse().read().decode().splitlines()
+        (value,) = (float(line.split()[1]) for line in lines if line.startswith(name + " "))
+        return value
+
     def wait_until_ready(self, headers=()):
         def is_ready(node):
             assert self.processes[node].poll() is None, (self._folder / f"node-{node}.log").read_text()
@@ -143,3 +159,6 @@ class RealNodes:
     def __exit__(self, *_):
         for node in list(self.processes):
             self.kill(node)
+        self.are_linked.set()
+        for relay in self._relays:
+            relay.close()

@@ -12,6 +12,7 @@ import pytest
 from millrace_client import AsyncClient, Client, ClusterFull, InvalidCall, Permit, Unavailable, _backlog, _joining
 from millrace_client._exchange import Call, Health, Node
 from millrace_client._http import Endpoint
+from millrace_client._released import Released
 from millrace_client._steps import Attempt
 from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, RESERVED, SETTLED, UNDECIDED, eventually, problem
 
@@ -115,6 +116,7 @@ def test_each_kind_of_call_is_joined(connect, mock, together):
     sent = mock.batches[0].body["calls"]
     assert [len(call.pop("attempt", "")) for call in sent] == [16, 16, 0, 0, 0]
     assert [call.pop("idempotencyKey") for call in sent] == ['""für""', "job", "bill", "commit-abc", "cancel-abc"]
+    assert [call.pop("automaticId", None) for call in sent] == [None, None, None, "commit-abc", "cancel-abc"]
     ann = {"rule": "api", "key": "ann", "cost": 1}
     assert sent == [
         {"do": "acquire", **ann, "key": 'é"\n', "waitMs": 0, "labels": {"a": "b"}},
@@ -227,7 +229,7 @@ def test_a_repeat_takes_no_new_call_to_a_failed_node():
     good, failed = (Node(Endpoint(address, "http")) for address in ("a:1", "b:1"))
     failed.health, joiner = Health.UNDECIDED, _joining.Joiner(share=10)
     for nodes in ([failed], [good, failed], [failed]):
-        joiner.add(Attempt(Call("POST", "/v1/acquire", ()), nodes, "", 0, 300, 8, "{}"), Future())
+        joiner.add(Attempt(Call("POST", "/v1/acquire", ()), nodes, "", 0, 300, 8, "{}", Released()), Future())
     batches = [joiner.take()[0] for _ in range(2)]
     assert [(batch.node, len(batch.attempts)) for batch in batches] == [(failed, 2), (good, 1)]
 

@@ -23,7 +23,8 @@ RULES = "rules: [{name: api, rate: {tokens: 60, per: 1s}, quota: 100000000/720h}
 CROWD = 8
 """Each client also serves so many visitors at the same moment, so that their calls are joined."""
 VISITORS = 4 * ["ann", "bob"]
-SETTINGS = {"exactly_once": True, "timeout": 3}
+EXACT = {"exactly_once": True, "timeout": 3}
+"""The settings of a third client. The other two have only the addresses."""
 STREAM = {"on_expiry": "progress", "ttl": 2}
 
 
@@ -43,6 +44,9 @@ class Application:
             self.events[event] += 1
             if tokens:
                 self.told[key] += tokens
+
+    def fail(self, client, error):
+        self.note(f"Unavailable to {client}" if isinstance(error, Unavailable) else type(error).__name__)
 
     def served(self, key, decision):
         """A fifth of the work fails, and is taken back."""
@@ -84,26 +88,26 @@ class Application:
             try:
                 self.blocking_request(limiter, f"blocking-{customer}")
             except (Refused, Unavailable, HungUp) as error:
-                self.note(type(error).__name__)
+                self.fail("blocking", error)
 
         def visit(customer):
             while not self.stop.wait(random.uniform(0, 1.5)):
                 request(customer)
 
-        with Client(addresses, **SETTINGS) as limiter, ThreadPoolExecutor(len(VISITORS) + CROWD) as threads:
+        with Client(addresses) as limiter, ThreadPoolExecutor(len(VISITORS) + CROWD) as threads:
             visits = threads.map(visit, VISITORS)
             while not self.stop.wait(0.5):
                 list(threads.map(request, [f"crowd-{i}" for i in range(CROWD)]))
             list(visits)
 
-    async def run_async(self, addresses):
+    async def run_async(self, addresses, name, **settings):
         async def request(customer):
             """Visitors hang up at any moment, also while their call is under way."""
             try:
                 async with asyncio.timeout(random.choice([None, None, random.uniform(0, 0.1)])):
-                    await self.async_request(limiter, f"async-{customer}")
+                    await self.async_request(limiter, f"{name}-{customer}")
             except (Refused, Unavailable) as error:
-                self.note(type(error).__name__)
+                self.fail(name, error)
             except TimeoutError:
                 self.note("HungUp")
 
@@ -112,7 +116,7 @@ class Application:
                 await asyncio.gather(*map(request, customers))
                 await asyncio.sleep(random.uniform(0, 1.5))
 
-        async with AsyncClient(addresses, **SETTINGS) as limiter:
+        async with AsyncClient(addresses, **settings) as limiter:
             await asyncio.gather(*map(visit, VISITORS), visit(*(f"crowd-{i}" for i in range(CROWD))))
 
 
@@ -131,30 +135,35 @@ def disturb(nodes, application):
     for shift in (1, 0):  # A follower, and then the leader.
         paused = nodes.processes[(leader() + shift) % 3]
         paused.send_signal(signal.SIGSTOP)
-        time.sleep(5)
+        time.sleep(3.5)
         paused.send_signal(signal.SIGCONT)
         let_it_serve()
     killed = [first := leader(), (first + 1) % 3]
     for node in killed:
         nodes.kill(node)
-    goal = application.events["Unavailable"] + 10
-    eventually(lambda: application.events["Unavailable"] >= goal)
     for node in killed:
         nodes.start(node)
+    let_it_serve()
+    nodes.are_linked.clear()
+    failures = {name: application.events[f"Unavailable to {name}"] for name in ("blocking", "async", "exact")}
+    eventually(lambda: all(application.events[f"Unavailable to {name}"] > count for name, count in failures.items()))
+    nodes.are_linked.set()
     let_it_serve()
 
 
 def test_the_bill_is_what_the_application_was_told(tmp_path, monkeypatch, caplog):
     monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 120)
     application = Application()
-    with RealNodes(tmp_path, 3, rules=RULES) as nodes, ExitStack() as stack:
+    with RealNodes(tmp_path, 3, rules=RULES, has_relays=True) as nodes, ExitStack() as stack:
         nodes.wait_until_ready()
-        proxies = [stack.enter_context(closing(DelayingProxy(node, seconds=3.5))) for node in nodes.addresses]
+        pairs = [(node, nodes.addresses[i - 1]) for i, node in enumerate(nodes.addresses)]
+        proxies = [stack.enter_context(closing(DelayingProxy(*pair, seconds=3.5))) for pair in pairs]
         addresses = [proxy.address for proxy in proxies]
-        with ThreadPoolExecutor(2) as threads:
+        with ThreadPoolExecutor(3) as threads:
             runs = [
                 threads.submit(application.run_blocking, addresses),
-                threads.submit(asyncio.run, application.run_async(addresses)),
+                threads.submit(asyncio.run, application.run_async(addresses, "async")),
+                threads.submit(asyncio.run, application.run_async(addresses, "exact", **EXACT)),
             ]
             try:
                 for proxy in proxies:
@@ -170,5 +179,5 @@ def test_the_bill_is_what_the_application_was_told(tmp_path, monkeypatch, caplog
         eventually(lambda: not any(proxy.under_way for proxy in proxies))
         nodes.wait_until_ready()
         assert nodes.export("api") == application.told, application.events
-    assert caplog.messages == []
+    assert (caplog.messages, any(proxy.repeats for proxy in proxies)) == ([], True)
     print(application.events)

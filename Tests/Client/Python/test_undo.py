@@ -89,10 +89,10 @@ def test_a_call_whose_fate_is_known_needs_no_undo(connect, mock, call, answers):
     assert (len(mock.requests), mock.undos) == (len(answers), [])
 
 
-def test_looks_charges_and_calls_without_an_id_are_never_undone(connect, mock):
+def test_looks_and_charges_are_never_undone(connect, mock):
     mock.answers = 3 * [DROP, REFUSED]
     limiter = connect(mock.addresses)
-    assert not limiter.acquire("api", "ann")
+    assert not limiter.acquire("api", "ann", 0)
     assert not limiter.charge("api", "ann", 5)
     assert not limiter.acquire("api", "ann", 0, exactly_once=True)
     limiter.close()
@@ -188,7 +188,7 @@ def test_a_process_that_gets_no_thread_undoes_when_it_closes(mock, monkeypatch):
     with Client(mock.addresses, exactly_once=True, timeout=90, attempt_timeout=30) as limiter:
         assert not limiter.acquire("api", "ann")
     assert len(mock.undos) == 1
-    assert uuid.UUID(mock.undos[0].id).version == 4
+    assert uuid.UUID(mock.undos[0].id).version == 8
 
 
 def test_an_application_takes_its_own_call_back(connect, mock):
