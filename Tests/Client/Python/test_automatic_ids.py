@@ -258,7 +258,8 @@ def test_only_a_meters_calls_follow_the_leader(connect, mock):
 
     mock.answers, limiter = [answer], connect(mock.addresses)
     nodes_asked("meter", 50)
-    assert (nodes_asked("guard", 50), nodes_asked("meter", 10)) == ({0, 1, 2}, {1})
+    guards, meters = zip(*((nodes_asked("guard", 1), nodes_asked("meter", 1)) for _ in range(50)), strict=True)
+    assert (set().union(*guards), set().union(*meters)) == ({0, 1, 2}, {1})
 
 
 @pytest.mark.parametrize("kind", ["flask", "starlette"])

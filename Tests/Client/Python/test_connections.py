@@ -82,7 +82,7 @@ def name_server(monkeypatch):
 def test_the_timeout_covers_the_lookup_of_a_name(connect, mock, name_server):
     limiter = connect(mock.addresses[0].replace("127.0.0.1", "node.test"))
     with pytest.raises(Unavailable, match="timed out"):
-        limiter.acquire("api", "ann", timeout=0.3)
+        limiter.acquire("api", "ann", 0, timeout=0.3)  # No undo follows a look.
     assert (name_server.questions, mock.requests) == (1, [])
     name_server.answers.set()
     assert limiter.acquire("api", "ann")

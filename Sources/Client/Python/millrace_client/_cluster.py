@@ -167,7 +167,7 @@ class Cluster:
                 if outcome is None or attempt.node is None:
                     return None
                 if isinstance(verdict := self._judge(call, attempt.node, outcome), Answer):
-                    if verdict.problem in _DECIDED:
+                    if _shows_health(verdict, call):
                         self._decided_at, self._outage = now(), None
                     if verdict.problem in FULL:
                         raise ClusterFull(verdict.complaint, verdict.problem, call.idempotency_key)
@@ -250,7 +250,7 @@ class Cluster:
             call.is_in_doubt |= not isinstance(answer, ConnectionRefusedError)
             return reason_of(answer)
         if answer.is_verdict_on(call):
-            node.health = Health.GOOD if answer.problem in _DECIDED else min(node.health, Health.UNDECIDED)
+            node.health = Health.GOOD if _shows_health(answer, call) else min(node.health, Health.UNDECIDED)
             if answer.is_from_leader is not None:
                 self._note_leader(node, answer.is_from_leader)
             return answer
@@ -262,6 +262,10 @@ class Cluster:
             for other in self._nodes:
                 other.leads = False
         node.leads = leads
+
+
+def _shows_health(verdict: Answer, call: Call) -> bool:
+    return verdict.problem in _DECIDED and not call.may_be_ignored
 
 
 def _abandon(attempt: Attempt) -> None:

@@ -84,6 +84,8 @@ class Call:
     """Only a meter uses it, unless the idempotency key has the same text. It needs no escaping."""
     is_metered: bool = False
     """Its rule is known to use the automatic id."""
+    may_be_ignored: bool = False
+    """Even a node that is cut off may answer it with a success, as it does the undo of a guard's automatic id."""
     requests: int = 0
     """How many attempts have begun."""
 

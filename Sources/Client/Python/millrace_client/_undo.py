@@ -161,6 +161,7 @@ class Invocation:
         call = self._call
         undo = Call("POST", target("undo"), ("outcome",), call.body, call.idempotency_key, lane=Lane.FIRST)
         undo.attempt, undo.automatic_id = call.attempt, call.automatic_id
+        undo.may_be_ignored = call.idempotency_key is None
         return undo
 
     def _send(self, undo: Call, timeout: float | None) -> Steps[Undo]:
