@@ -97,3 +97,15 @@ test("nobody hears of an undo that an old node rejects, or that is probably for 
     await client.close({ timeoutMs: 60_000 });
   }
 });
+
+test("a node that ignores an undo has not ended an outage", async (t) => {
+  const { client, node } = await setUp(
+    t,
+    () => busy,
+    () => ({ body: { outcome: "unknown" } }),
+  );
+  await assert.rejects(client.acquire("api", "ann", { failFast: true, timeoutMs: 100 }), Unavailable);
+  await eventually(() => node.calls.some(isUndo));
+  await new Promise((resolve) => setTimeout(resolve, 100));
+  await assert.rejects(client.acquire("api", "bob", { failFast: true, timeoutMs: 100 }), /still away/);
+});

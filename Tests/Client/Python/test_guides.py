@@ -46,8 +46,8 @@ def test_the_loop_for_other_languages_goes_round_the_nodes_with_one_id(mock, tmp
         *((node, "/v1/acquire") for node in (0, 1, 2, 0)),
         *undos,
     ]
-    (names,) = {(request.id, request.headers.get("Millrace-Attempt")) for request in mock.requests + mock.undos}
-    assert all(names)
+    (name,) = {request.automatic_id for request in mock.requests + mock.undos}
+    assert name
 
 
 def test_the_loop_for_other_languages_undoes_no_call_that_was_refused_at_once(mock, tmp_path):

@@ -41,6 +41,7 @@ const PROMPT_MS = 250;
  * @property {string} [idempotencyKey]
  * @property {string} [automaticId] It needs no escapes in JSON or in a header field.
  * @property {boolean} [isMetered] Its rule is known to use the automatic id.
+ * @property {boolean} [mayBeIgnored] Even a node that is cut off may answer it, as it does the undo under a guard.
  * @property {Receipt | undefined} [receipt] It has the body, and learns of the attempts that get no verdict.
  * @property {boolean} [once] It gets one attempt, and needs no place. `Backlog` repeats it.
  * @property {Node} [node] The only node that can answer.
@@ -257,8 +258,8 @@ export class Cluster {
       receipt.unanswered--;
       const problem = problemIn(body);
       // Even a node that is cut off can tell that a call is wrong.
-      if (problem === undefined || isFull(problem)) this.#outage.noteVerdict();
-      this.#nodes.note(node, Health.ready);
+      if (!call.mayBeIgnored && (problem === undefined || isFull(problem))) this.#outage.noteVerdict();
+      if (!call.mayBeIgnored) this.#nodes.note(node, Health.ready);
       if (reply.isFromLeader !== undefined) this.#nodes.noteLeader(node, reply.isFromLeader);
       const isOnlyCopy = call.attempts === 1 && performance.now() - sentAt.steady < PROMPT_MS;
       return { status, headers, body, problem, node, sentAt, isOnlyCopy };

@@ -93,7 +93,8 @@ export class Receipt {
   async #send(options) {
     const { idempotencyKey, automaticId } = this;
     const call = { method: "POST", path: "/v1/undo", expects: ["outcome"], idempotencyKey, automaticId };
-    return bodyOf(await this.#cluster.ask({ ...call, receipt: this, lane: "first", ...options }));
+    const mayBeIgnored = idempotencyKey === undefined;
+    return bodyOf(await this.#cluster.ask({ ...call, mayBeIgnored, receipt: this, lane: "first", ...options }));
   }
 }
 
