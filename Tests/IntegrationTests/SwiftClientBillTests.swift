@@ -41,7 +41,7 @@ extension SystemTests {
             }
 
             private func call(_ key: String, isFailed: Bool) async throws -> Int {
-                let decision = try await client.tryAcquire("api", key: key, cost: 3, idempotencyKey: UUID().uuidString)
+                let decision = try await client.tryAcquire("api", key: key, cost: 3)
                 guard decision.isAllowed else { return refused(decision) }
                 if isFailed { try await decision.undo() }
                 return isFailed ? 0 : 3
@@ -68,7 +68,7 @@ extension SystemTests {
             return result
         }
 
-        @Test func eachRowIsWhatWasToldAlthoughANodeHangs() throws {
+        @Test func eachRowIsWhatWasToldAlthoughNodesHangAndDie() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 try cluster.apply(#"{"rules":[{"name":"api","rate":"4/s","burst":10,"quota":"1000000/720h"}]}"#)
                 let roaming = try Application(nodes: cluster.nodes)
@@ -88,6 +88,11 @@ extension SystemTests {
                 Thread.sleep(forTimeInterval: 5)
                 cluster.thaw(node)
                 Thread.sleep(forTimeInterval: 2)
+                for other in cluster.nodes where other.id != node.id {
+                    cluster.kill(other)
+                    Thread.sleep(forTimeInterval: 1)
+                    try cluster.startAll()
+                }
                 for application in applications { application.isStopping.store(true, ordering: .relaxed) }
                 for worker in workers { try worker.get() }
                 for application in applications {

@@ -72,7 +72,9 @@ extension SystemTests {
     @Test("Two clients and a node's own callers together get exactly a busy key's quota")
     func aQuotaIsExact() async throws {
         let fast = try Limit(tokens: 1_000_000, per: second, burst: 1_000_000)
-        let rules: [Rule] = [try rule("quota", quota: 6_000), try rule("both", quota: 6_000, rate: fast)]
+        let rules: [Rule] = try [rule("quota", quota: 6_000), rule("both", quota: 6_000, rate: fast)].map {
+            try $0.lending()
+        }
         try await TestCluster.with(rules) { cluster in
             try await withClient(of: cluster) { first in
                 try await withClient(of: cluster) { other in
