@@ -22,6 +22,7 @@ extension Model {
         case credit(Int)
         case setCredits(Int)
         case startDay(Int?)
+        case startMonth(Int?)
         case timeZone(String?)
         case quota(Quota?)
         case cap(Int?)
@@ -37,7 +38,7 @@ extension Model {
         /// Whether it names the key's plan or one of its terms.
         var namesTerms: Bool {
             switch self {
-            case .plan, .block, .startDay, .timeZone, .quota, .cap, .until: true
+            case .plan, .block, .startDay, .startMonth, .timeZone, .quota, .cap, .until: true
             case .look, .reset, .newWindow, .erase, .grant, .credit, .setCredits, .used, .refund, .replay: false
             case .all(let changes): changes.contains(where: \.namesTerms)
             }

@@ -79,6 +79,21 @@ package struct Histories {
             ?? (judges[0].isExact(answer, to: call, at: time) ? nil : "the answer is not just the model's")
     }
 
+    /// Checks the answer to changes that go together. They act one after the other, unless one of them is invalid.
+    package mutating func check(
+        together calls: [Model.Call], _ status: Model.Answer.Status, isExact: Bool = false, at time: Double
+    ) -> String? {
+        var trial: Model = judges[0].model
+        let answers: [Model.Answer] = calls.map { trial.apply($0, at: time) }
+        let expected: Model.Answer.Status = answers.allSatisfy { $0.status == .ok } ? .ok : .invalid
+        guard status == expected else { return "the changes together are \(status), and not \(expected)" }
+        for (call, answer) in zip(calls, answers) where expected == .ok {
+            let reason: String? = isExact ? check(exactly: call, answer, at: time) : check(call, [answer], at: time)
+            if let reason { return reason }
+        }
+        return nil
+    }
+
     /// Looks for orders of the calls in which the model gives their answers.
     package mutating func check(_ calls: [Concurrent], at time: Double) -> String? {
         if let broken = witness.see(calls, at: time) { return broken }

@@ -187,7 +187,7 @@ struct Witness {
         case .setCredits(let tokens): key.spending.setCredits(tokens)
         case .refund: key.spending.refund(tokens, by: moment.upperBound)
         case .replay(_, let paid): key.spending.mayPay(paid, underOneOf: [])
-        case .newWindow, .used, .startDay, .timeZone: key.spending.forgetUsage()
+        case .newWindow, .used, .startDay, .startMonth, .timeZone: key.spending.forgetUsage()
         case .reset:
             key.spending.forgetUsage()
             key.passes = Passes()

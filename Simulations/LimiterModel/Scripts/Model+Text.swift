@@ -31,11 +31,12 @@ extension Model.Quota {
         case .duration(let seconds): fields += ["per: \(seconds.text)"]
         case .aligned(let seconds): fields += ["per: \(seconds.text)", "aligned: true"]
         case .sliding(let seconds): fields += ["per: \(seconds.text)", "sliding: true"]
-        case .calendar(let unit, let zone, let day):
+        case .calendar(let unit, let zone, let day, let month):
             let days: [String] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"]
             // A plan's quota would inherit what it does not name.
             fields += ["per: \(unit)", "timeZone: \(zone)"]
-            if unit == .week || unit == .month {
+            if unit == .year { fields.append("startMonth: \(month)") }
+            if unit == .week || unit == .month || unit == .year {
                 fields.append("startDay: " + (unit == .week ? days[day - 1] : "\(day)"))
             }
         }
@@ -45,7 +46,7 @@ extension Model.Quota {
 
 extension Model.Period {
     /// As in `100/month`.
-    package var text: String { if case .calendar(let unit, _, _) = self { unit.rawValue } else { length.text } }
+    package var text: String { if case .calendar(let unit, _, _, _) = self { unit.rawValue } else { length.text } }
 }
 
 extension Model.Plan {
@@ -109,6 +110,7 @@ extension Model.Change {
         case .block(let seconds): #""blockFor":\#(json(seconds?.text))"#
         case .setCredits(let tokens): #""credits":\#(tokens)"#
         case .startDay(let day): #""startDay":\#(day?.description ?? "null")"#
+        case .startMonth(let month): #""startMonth":\#(month?.description ?? "null")"#
         case .timeZone(let zone): #""timeZone":\#(json(zone))"#
         case .quota(let own): #""quota":\#(json(own.map { "\($0.tokens)/\($0.period.text)" }))"#
         case .cap(let tokens): #""cap":\#(tokens?.description ?? "null")"#

@@ -49,7 +49,7 @@ package struct ScriptGenerator {
             ? (chance(75) ? lastWord() : lastTokens()) + looks
             : chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit()
         let all: [ScriptStep] = start + end + returns() + (chance(40) ? jobs() : []) + (chance(40) ? month() : [])
-        return perhapsLending(all) + (chance(40) ? automaticCalls() : [])
+        return perhapsLending(all) + (chance(40) ? automaticCalls() : []) + (chance(30) ? contract() : [])
     }
 
     /// In half of the scripts, the rules lend their tokens although they bill them.

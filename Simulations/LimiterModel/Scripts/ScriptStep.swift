@@ -17,6 +17,8 @@ package enum ScriptStep: Hashable, Sendable {
     case crash([Int])
     /// The same, as soon as a call has been answered.
     case crashAfter(Model.Call, node: Int, killed: [Int])
+    /// Makes the changes of several keys in one request: all of them, or none.
+    case together([Model.Call], node: Int)
     /// Releases automatic ids, which no later step repeats or undoes. That changes no answer.
     case release([String], node: Int)
     /// Moves all wall clocks by so many days for three seconds.
@@ -34,7 +36,7 @@ package enum ScriptStep: Hashable, Sendable {
         switch self {
         case .call(let call, _, _), .hurriedCall(let call, _, _), .crashAfter(let call, _, _): [call]
         case .handover(_, _, let call, _): [call]
-        case .race(let calls, _): calls
+        case .race(let calls, _), .together(let calls, _): calls
         case .wait, .restart, .shutDown, .hangUp, .crash, .wrongClocks, .release: []
         }
     }
@@ -74,6 +76,7 @@ extension ScriptStep: CustomStringConvertible {
         case .crash(let nodes): "kill and start node \(names(nodes))"
         case .crashAfter(let call, let node, let killed):
             "node \(node + 1), and then at once kill and start node \(names(killed)): \(call)"
+        case .together(let calls, let node): "\(name(node)), all or none:" + calls.map { "\n        \($0)" }.joined()
         case .release(let ids, let node): "\(name(node)): POST /v1/batch {\"release\":\(ids)}"
         case .wrongClocks(let days): "move all wall clocks by \(days) days for 3s"
         }

@@ -50,7 +50,7 @@ extension ScriptStep {
         case .handover(_, _, let call, let node): [.call(call, node: node)]
         case .crash(let nodes): [.restart(nodes)]
         case .shutDown: [.restart([0, 1, 2])]
-        case .call, .wait, .restart, .hangUp, .wrongClocks, .release: []
+        case .call, .wait, .restart, .hangUp, .wrongClocks, .release, .together: []
         }
     }
 }

@@ -51,7 +51,12 @@ extension Model {
         case .credit(let tokens) where hasWindows: setCredits(of: name, to: self[name].credits + tokens)
         case .setCredits(let tokens) where hasWindows: setCredits(of: name, to: tokens)
         case .cap(let tokens) where tokens == nil || hasWindows && tokens! >= 0: self[name].terms.cap = tokens
-        case .startDay(let day) where day == nil || periods.contains(.calendar(.month)): self[name].terms.startDay = day
+        case .startDay(let day)
+        where day == nil || periods.contains(.calendar(.month)) || self[name].terms.startMonth != nil:
+            self[name].terms.startDay = day
+        case .startMonth(let month)
+        where month.map({ (1...12).contains($0) && periods.contains(.calendar(.year)) }) ?? true:
+            self[name].terms.startMonth = month
         case .timeZone(let zone) where zone == nil || Unit.allCases.contains { periods.contains(.calendar($0)) }:
             self[name].terms.zone = zone
         case .quota(let quota) where quota == nil || periods.contains(quota!.period): self[name].terms.quota = quota

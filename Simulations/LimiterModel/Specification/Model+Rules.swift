@@ -36,16 +36,16 @@ extension Model {
     }
 
     package enum Period: Hashable, Sendable {
-        case calendar(Unit, zone: String = "UTC", startDay: Int = 1)
+        case calendar(Unit, zone: String = "UTC", startDay: Int = 1, startMonth: Int = 1)
         case duration(Double)
         case aligned(Double)
         case sliding(Double)
 
         /// Periods that differ only in their zone or start day share their usage.
         typealias Counter = Period
-        var counter: Counter { if case .calendar(let unit, _, _) = self { .calendar(unit) } else { self } }
+        var counter: Counter { if case .calendar(let unit, _, _, _) = self { .calendar(unit) } else { self } }
 
-        var zone: String { if case .calendar(_, let zone, _) = self { zone } else { "UTC" } }
+        var zone: String { if case .calendar(_, let zone, _, _) = self { zone } else { "UTC" } }
 
         /// Whether its windows are there without a request.
         var isFixed: Bool { if case .duration = self { false } else { !slides } }
@@ -55,7 +55,7 @@ extension Model {
         var length: Double {
             switch self {
             case .duration(let length), .aligned(let length), .sliding(let length): length
-            case .calendar(let unit, _, _): unit.length
+            case .calendar(let unit, _, _, _): unit.length
             }
         }
 
@@ -66,10 +66,11 @@ extension Model {
             switch self {
             case .duration(let length), .sliding(let length): return time..<time + length
             case .aligned(let length): return floor(time / length) * length..<floor(time / length + 1) * length
-            case .calendar(let unit, let zone, let startDay):
+            case .calendar(let unit, let zone, let startDay, let startMonth):
                 return Period.known.withLock { known in
                     if let window = known[self]?.last(where: { $0.contains(time) }) { return window }
-                    let window: Range<Double> = Period.window(at: time, of: unit, in: zone, from: startDay)
+                    let window: Range<Double> = Period.window(
+                        at: time, of: unit, in: zone, from: startDay, month: startMonth)
                     known[self] = Array(known[self, default: []].suffix(7)) + [window]
                     return window
                 }
@@ -79,15 +80,19 @@ extension Model {
         /// The last windows of each calendar. Foundation would take most of a script's time.
         private static let known = Mutex<[Period: [Range<Double>]]>([:])
 
-        private static func window(at time: Double, of unit: Unit, in zone: String, from startDay: Int) -> Range<Double>
+        private static func window(at time: Double, of unit: Unit, in zone: String, from startDay: Int, month: Int)
+            -> Range<Double>
         {
             var calendar = Calendar(identifier: .gregorian)
             (calendar.timeZone, calendar.firstWeekday) = (TimeZone(identifier: zone)!, startDay % 7 + 1)
             let part: Calendar.Component = [.minute, .hour, .day, .weekOfYear, .month, .year][
                 Unit.allCases.firstIndex(of: unit)!]
             let whole: DateInterval = calendar.dateInterval(of: part, for: Date(timeIntervalSince1970: time))!
-            guard unit == .month else { return whole.start.timeIntervalSince1970..<whole.end.timeIntervalSince1970 }
-            let starts: [Double] = (-1...1).map { months in
+            guard unit == .month || unit == .year else {
+                return whole.start.timeIntervalSince1970..<whole.end.timeIntervalSince1970
+            }
+            let starts: [Double] = (-1...1).map { windows in
+                let months: Int = unit == .year ? 12 * windows + month - 1 : windows
                 let first: Date = calendar.date(byAdding: .month, value: months, to: whole.start)!
                 let day: Int = min(startDay, calendar.range(of: .day, in: .month, for: first)!.count)
                 return calendar.date(byAdding: .day, value: day - 1, to: first)!.timeIntervalSince1970
@@ -146,13 +151,18 @@ extension Model {
     /// What a key has of its own, under any plan.
     struct Terms: Equatable {
         var startDay: Int?
+        var startMonth: Int?
         var zone: String?
         var quota: Quota?
         var cap: Int?
 
         func adjusted(_ period: Period) -> Period {
-            guard case .calendar(let unit, let usual, let day) = period else { return period }
-            return .calendar(unit, zone: zone ?? usual, startDay: unit == .month ? startDay ?? day : day)
+            guard case .calendar(let unit, let usual, let day, let month) = period else { return period }
+            if unit == .year, let startMonth {
+                return .calendar(unit, zone: zone ?? usual, startDay: startDay ?? day, startMonth: startMonth)
+            }
+            return .calendar(
+                unit, zone: zone ?? usual, startDay: unit == .month ? startDay ?? day : day, startMonth: month)
         }
     }
 

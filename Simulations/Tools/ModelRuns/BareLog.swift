@@ -121,7 +121,8 @@ final class BareLog {
     /// The state of a request's key; nil if it was erased, or if there is no such rule.
     private func look(after request: KeyRequest) -> KeyState? {
         let (rule, key): ([UInt8], [UInt8]) = (Array(request.rule.utf8), request.items[0].key)
-        guard request.items[0].action != .erase, let own = directory.bucket(rule: rule.span.bytes, key: key.span.bytes)
+        guard request.items[0].action != .erase, request.others.isEmpty,
+            let own = directory.bucket(rule: rule.span.bytes, key: key.span.bytes)
         else { return nil }
         var bucket: RequestedBucket = (request.plan.flatMap { directory.bucket(own, plan: $0) } ?? own).with(.critical)
         (bucket.listsLimits, bucket.isShadow) = (true, false)

@@ -67,6 +67,11 @@ final class BareRun {
         case .handover(let nodes, _, let call, let node), .crashAfter(let call, let node, let nodes):
             check(call, from: node)
             perform(.crash(nodes))
+        case .together(let calls, let node):
+            while judge.isNearAnEnd(now) { wait(BareRun.pauses.usual) }
+            let status: Model.Answer.Status = status(ofChanges: calls, at: node)
+            disagreement = disagreement ?? judge.check(together: calls, status, isExact: isExact, at: now)
+            wait(BareRun.pauses.usual)
         case .release(let ids, _): log.release(ids.map(IdempotencyKey.init(ofScript:)))
         case .wrongClocks: break
         }

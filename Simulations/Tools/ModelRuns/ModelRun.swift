@@ -121,6 +121,12 @@ package final class ModelRun {
             startWhenStopped(stopping)
         case .shutDown(let last): shutDown(last: last)
         case .hangUp(let node): hangUp(at: node)
+        case .together(let calls, let node):
+            while judge.isNearAnEnd(now) { wait(1) }
+            catchUp()
+            let status: Model.Answer.Status = status(ofChanges: calls, at: node)
+            disagreement = disagreement ?? judge.check(together: calls, status, at: now)
+            wait(1)
         case .release(let ids, let node):
             catchUp()
             cluster.act(node) { runtime, now in runtime.release(ids.map(IdempotencyKey.init(ofScript:)), now: now) }

@@ -61,6 +61,18 @@ extension ScriptRun {
         }
     }
 
+    /// Makes changes of keys in one request.
+    func status(ofChanges calls: [Model.Call], at node: Int) -> Model.Answer.Status {
+        let parts: [KeyRequest] = calls.map { call in
+            guard case .key(let rule, let key, _, let change) = call else {
+                preconditionFailure("\(call) is no change")
+            }
+            return KeyRequest(
+                rule: rule, items: change.actions(at: now).map { .init(key: Array(key.utf8), action: $0) })
+        }
+        return Model.Answer(answer(to: KeyRequest(together: parts), at: node), hasState: false).status
+    }
+
     /// What a front end makes of the runtime's answer.
     func answer(_ decided: Call.Answer, to call: Model.Call, in directory: RuleDirectory) -> Model.Answer {
         let isCharge: Bool = if case .charge = call.plain { true } else { false }

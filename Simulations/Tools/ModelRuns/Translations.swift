@@ -16,6 +16,7 @@ extension Model.Change {
         case .credit(let tokens): [.credit(Int64(tokens))]
         case .setCredits(let tokens): [.setCredits(Int64(tokens))]
         case .startDay(let day): [.startDay(day)]
+        case .startMonth(let month): [.startMonth(month)]
         case .timeZone(let name): [.timeZone(name.flatMap(TimeZoneRules.named))]
         case .quota(let own):
             [.quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])]
@@ -80,7 +81,7 @@ extension Model.Answer {
         case _ where decision.isIsolated || joint?.decisions.contains(where: \.isIsolated) == true, (.unavailable, _):
             self.init(.unavailable)
         case _ where decision.isConflict: self.init(.neverPasses)
-        case (_, .notOpen?), (_, .wrongLength?): self.init(.invalid)
+        case (_, .notOpen?), (_, .wrongLength?), (_, .tooManyLabels?): self.init(.invalid)
         case (_, .exceeded?): self.init(.neverPasses)
         case (.allowed, _):
             self.init(.ok)

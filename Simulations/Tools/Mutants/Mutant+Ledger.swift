@@ -6,7 +6,7 @@ extension Mutant {
     private static let notifier: String = "Sources/Core/Judge/Windows/Notifier.swift"
 
     /// Bugs in undo, progress, the notices of refusals and the journal (docs/internals/model.md).
-    static let ledger: [Mutant] = undos + releases + laterNotices + lines
+    static let ledger: [Mutant] = undos + releases + contracts + laterNotices + lines
 
     private static let undos: [Mutant] = [
         Mutant(
@@ -53,6 +53,19 @@ extension Mutant {
             "A busy key borrows tokens under a meter.",
             .remove(
                 "guard !policy.isMeter else { return false }", in: "Sources/Core/Accounts/AccountTable+Reading.swift")),
+    ]
+
+    private static let contracts: [Mutant] = [
+        Mutant(
+            "model.changes-act-by-half",
+            "Of changes that go together, only the first is checked.",
+            .expression(
+                "all.enumerated()", becomes: "all.prefix(1).enumerated()",
+                in: "Sources/Core/Accounts/Operations/ChangeSteps.swift")),
+        Mutant(
+            "model.year-ignores-its-month",
+            "A key's year begins in its rule's month, and not in its own.",
+            .expression("ownMonth ?? month", becomes: "month", in: "Sources/Core/LimiterCore/Accounts/KeyTerms.swift")),
     ]
 
     private static let laterNotices: [Mutant] = [

@@ -12,7 +12,7 @@ extension MillraceClient {
         /// When the current window of the key's longest quota ends.
         case windowEnd
 
-        fileprivate var core: MillraceLimiterCore.PlanEnd.Time {
+        var core: MillraceLimiterCore.PlanEnd.Time {
             switch self {
             case .after(let time): .after(time.nanoseconds)
             case .at(let seconds): .at((Amount(Int64(seconds)) * 1_000_000_000).value)
@@ -43,12 +43,10 @@ extension MillraceClient {
         _ rule: String, key: String, to plan: String?, until: PlanEnd? = nil, then: String? = nil,
         thenNewWindow: Bool? = nil, startDay: Int? = nil, newWindow: Bool = false, idempotencyKey: String? = nil
     ) async throws {
-        var actions: [KeyRequest.Action] = [.plan(plan)]
-        if let startDay { actions.append(.startDay(startDay)) }
-        if newWindow { actions.append(.newWindow) }
-        if until != nil || then != nil { actions.append(.until(until?.core, then: then)) }
-        if let thenNewWindow { actions.append(thenNewWindow ? .thenNewWindow : .thenSameWindow) }
-        try await send(actions, rule, key: key, id: CallIdentity.given(idempotencyKey))
+        let one: KeyChange = .plan(
+            rule, key: key, to: plan, until: until, then: then, thenNewWindow: thenNewWindow, startDay: startDay,
+            newWindow: newWindow)
+        try await change([one], idempotencyKey: idempotencyKey)
     }
 
     /// Lets the plan that a key has now end by itself; nil cancels a planned end. See ``reset(_:key:)``.

@@ -95,17 +95,27 @@ extension MillraceClient {
     func send(
         _ actions: [KeyRequest.Action], _ rule: String, key: String, plan: String? = nil, id: CallIdentity? = nil
     ) async throws -> KeyAnswer {
-        if lookup.directory == nil { try await waitUntilReady() }
+        try await send([KeyChange(rule: rule, key: key, actions: actions)], plan: plan, id: id)
+    }
+
+    private func request(for change: KeyChange, plan: String?) throws(MillraceClientError) -> KeyRequest {
+        let (rule, key): (String, String) = (change.rule, change.key)
         try validate(rule, key: key, plan: plan)
-        for action in actions {
+        for action in change.actions {
             switch action {
             case .plan(let stored), .until(_, let stored): try validate(rule, key: key, plan: stored)
             default: break
             }
         }
         let name: [UInt8] = lookup.directory?.name(of: Array(key.utf8), inRule: rule) ?? Array(key.utf8)
-        let items: [KeyRequest.Item] = actions.map { KeyRequest.Item(key: name, action: $0) }
-        let request = KeyRequest(rule: rule, items: items, plan: plan)
+        return KeyRequest(rule: rule, items: change.actions.map { KeyRequest.Item(key: name, action: $0) }, plan: plan)
+    }
+
+    /// The same for the changes of several keys.
+    @discardableResult
+    func send(_ changes: [KeyChange], plan: String? = nil, id: CallIdentity?) async throws -> KeyAnswer {
+        if lookup.directory == nil { try await waitUntilReady() }
+        let request = KeyRequest(together: try changes.map { try self.request(for: $0, plan: plan) })
         if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
         let span = ClientSpan(request)
         let answer: KeyAnswer = try await span.endingIfThrown {
@@ -119,7 +129,7 @@ extension MillraceClient {
 
     private func submit(_ request: KeyRequest, id: CallIdentity?) async throws -> KeyAnswer {
         // These must not happen twice, so the client repeats them only with an id.
-        let needsID: Bool = request.items.contains { item in
+        let needsID: Bool = request.parts.flatMap(\.items).contains { item in
             switch item.action {
             case .grant, .credit, .refund, .newWindow, .erase: true
             default: false

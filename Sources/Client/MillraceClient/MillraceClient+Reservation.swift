@@ -155,11 +155,22 @@ extension MillraceClient {
         /// Throws `actualOfWrongLength` unless there is one number for each permit. The reservation then stays open.
         /// If one permit has used more than it has reserved, it throws `actualAboveReserved`, and the others get their
         /// rest back all the same. The other errors are those of the commit of one number.
-        public func commit(_ actual: [Int]) throws(MillraceClientError) {
+        public func commit(_ actual: [Int]) throws(MillraceClientError) { try commit(actual, labels: [:]) }
+
+        /// The same with labels that are known only after the work. They replace the reservation's of the same name.
+        ///
+        /// ```swift
+        /// try reservation.commit([tokens], labels: ["model": model])
+        /// ```
+        ///
+        /// Throws `invalidLabels` if the two together are more than a call can have. The reservation then stays open.
+        public func commit(_ actual: [Int], labels new: [String: String]) throws(MillraceClientError) {
             try validate(actual)
+            let all: [String: String] = labels.merging(new) { $1 }
+            if !new.isEmpty { _ = try CallIdentity("commit", labels: all) }
             let isTooLate: Bool = reportDelay == nil && client.path.clock() - deadline > Self.lateCommitTime
             switch close(as: .ended).phase {
-            case .open: try sendEnd(using: isTooLate ? costs : zip(actual, costs).map(min))
+            case .open: try sendEnd(using: isTooLate ? costs : zip(actual, costs).map(min), labels: new)
             case .stopped: throw .stopped
             case .ended:
                 throw MillraceClientError(
@@ -222,18 +233,19 @@ extension MillraceClient {
             }
         }
 
-        private func sendEnd(using used: [Int]) throws(MillraceClientError) {
+        private func sendEnd(using used: [Int], labels new: [String: String] = [:]) throws(MillraceClientError) {
             let unspent: [Permit] = zip(permits, used).filter { $1 < $0.cost }.map(\.0)
             // The buckets are found anew, because the reservation may have moved its rules to the log.
             let refilled: [RequestedBucket] = unspent.compactMap { client.lookup.bucket(rule: $0.rule, key: $0.key)?.0 }
+            let note: CallNote? = new.isEmpty ? nil : try CallIdentity("-", labels: new).note
             let isTaken: Bool = client.driver.submit(
-                inBackground: Call(ending: id, actual: ActualCosts(used), of: refilled),
-                ifExpired: try remedy(for: used))
+                inBackground: Call(ending: id, actual: ActualCosts(used), of: refilled).relabelling(note),
+                ifExpired: try remedy(for: used, labels: labels.merging(new) { $1 }))
             guard isTaken || unspent.isEmpty && reportDelay == nil else { throw .stopped }
         }
 
         /// The call that corrects the bill if the cluster answers that the end has come too late to do that.
-        private func remedy(for used: [Int]) throws(MillraceClientError) -> Call? {
+        private func remedy(for used: [Int], labels: [String: String]) throws(MillraceClientError) -> Call? {
             guard used.contains(where: { $0 > 0 }) else { return decision.undoing?.admitted?.reversal }
             guard reportDelay != nil else { return nil }
             let charged: [JointCall.Permit] = zip(permits, used).compactMap { permit, tokens in

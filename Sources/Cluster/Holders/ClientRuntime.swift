@@ -107,7 +107,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         case .keyAnswer(let number, let answer):
             guard let request = keyRequests.answered(number) else { return }
             switch answer {
-            case .done, .replayed, .refunded: holder.forget(after: request, store: store, now: now)
+            case .done, .replayed, .refunded:
+                for part in request.parts { holder.forget(after: part, store: store, now: now) }
             default: break
             }
             outputs.keyAnswers.append((number, answer))
@@ -169,7 +170,9 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Submits a request about keys. Its answer will have the same number.
     public mutating func submit(_ request: KeyRequest, number: UInt64, now: ClockTime) {
         if let fault = request.fault { return outputs.keyAnswers.append((number, .refused(fault))) }
-        guard Rule.isName(request.rule) else { return outputs.keyAnswers.append((number, .noSuchRule)) }
+        guard request.parts.allSatisfy({ Rule.isName($0.rule) }) else {
+            return outputs.keyAnswers.append((number, .noSuchRule))
+        }
         if !keyRequests.add(request, number: number, now: now) {
             outputs.keyAnswers.append((number, .unavailable("too many requests about keys are waiting: try again")))
         }

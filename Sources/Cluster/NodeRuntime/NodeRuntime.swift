@@ -39,6 +39,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         var seeds = SplitMix64(seed: configuration.seed)
         let replica = try Replica(configuration, restored: restored, seeds: &seeds, now: now)
         self.store = store
+        store.keepRefusals()
         owner = Owner(processID: replica.processID)
         holder = Holder(
             .node(ofCluster: max(1, replica.raft.voters.count, configuration.founders.count)),
@@ -281,7 +282,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     private mutating func expireKeyRequests(now: ClockTime) {
         guard !keyRequests.isEmpty else { return }
         for number in keyRequests.resumable(at: now) {
-            perform(keyRequests.resume(number, state: replica.state, directory: holder.directory), now: now)
+            perform(keyRequests.resume(number, state: replica.state), now: now)
         }
         for step in keyRequests.expire(now: now) { perform(step, now: now) }
     }
@@ -652,6 +653,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     private mutating func adopted(now: ClockTime) {
         owner.restored(state: replica.state, now: now)
         holder.restored(state: replica.state, now: now)
+        // The snapshot may hide an erasure.
+        store.keepRefusals()
         slots.restored(replica.state.slots, now: now)
         standing.updatePeers(of: replica, into: &outputs)
         renewDirectory()
@@ -683,6 +686,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.forget(after: request, store: store, now: now)
         if request.items[0].action == .erase {
             holder.forget(name: request.items[0].key, ofRule: replica.state.accounts.hash(ofRule: request.rule))
+            for id in holder.directory?.identitiesOfRefusals(of: request.items[0].key, inRule: request.rule) ?? [] {
+                store.withTable(for: id) { $0.refusals.remove(id) }
+            }
         }
         // Keys drain at the rates of their new plans. Those may be from an earlier or later rule.
         for (account, plan) in holder.directory?.newPlans(by: request) ?? [] {
@@ -743,7 +749,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         for i in outcomes.indices {
             switch batch.operations[i] {
             case .change(let request, _):
-                if case .changed(let answer) = outcomes[i], answer.hasChanged { changed(by: request, now: now) }
+                guard case .changed(let answer) = outcomes[i], answer.hasChanged else { break }
+                for part in request.parts { changed(by: part, now: now) }
             case .end, .giveUp:
                 guard case .ended(let ended?) = outcomes[i] else { break }
                 holder.expectRest(of: ended, store: store, now: now)

@@ -114,8 +114,22 @@ extension AccountTable {
         var fitted: KeyRequest = request
         // That is what a planned end does by itself there.
         fitted.items.removeAll { $0.action == .thenSameWindow }
-        return fitted.items.contains { if case .cap = $0.action { true } else { $0.action.isReplay } } ? nil : fitted
+        let isNew: Bool = fitted.items.contains { item in
+            switch item.action {
+            case .cap, .replay, .startMonth: true
+            default: false
+            }
+        }
+        return isNew || !request.others.isEmpty ? nil : fitted
     }
+
+    /// Whether the log would make a request's changes now, unless they are a repeat.
+    package func accepts(_ request: KeyRequest) -> Bool {
+        ChangeSteps(request, books).map { $0.refusal(books) == nil } ?? false
+    }
+
+    /// Whether the log's format has labels in a commit.
+    var takesLabelsOfCommits: Bool { !semantics.lacksRows }
 
     /// Whether the log's format can end a reservation without remembering the id of its commit.
     var endsWithoutIDs: Bool { !semantics.lacksRows }

@@ -229,7 +229,7 @@ package struct AccountTable: ~Copyable {
         default:
             let changed: [BucketID] = books.rules.hasNotices ? accounts(of: operation) : []
             var ending: (reserved: Reserved, actual: ActualCosts)?
-            if !changed.isEmpty, case .end(let id, let actual, _) = operation {
+            if !changed.isEmpty, case .end(let id, let actual, _, _) = operation {
                 ending = books.holds[id].map { ($0, actual) }
             }
             let outcome: AccountOutcome = apply(other: operation, at: index, drift: drift)
@@ -246,7 +246,7 @@ package struct AccountTable: ~Copyable {
     private func accounts(of operation: AccountOperation) -> [BucketID] {
         switch operation {
         case .call(let call): call.permits.map(\.account)
-        case .end(let id, _, _): books.reservation(id)?.parts.map(\.account) ?? []
+        case .end(let id, _, _, _): books.reservation(id)?.parts.map(\.account) ?? []
         case .undo(let undo): undo.keys.map(\.account)
         default: operation.account.map { [$0] } ?? []
         }
@@ -275,8 +275,9 @@ package struct AccountTable: ~Copyable {
             return plain.execute(commands, in: &books, drift: drift).map { .plain($0) }
                 ?? .answer(AccountAnswer(.postponed))
         case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
-        case .end(let id, let actual, let call):
-            return ReturnStep.end(reservation: id, actual: actual, once: call, drift: drift, &books, &calls)
+        case .end(let id, let actual, let call, let labels):
+            return ReturnStep.end(
+                reservation: id, actual: actual, labels: labels, once: call, drift: drift, &books, &calls)
         case .progress(let id, let used):
             if let obstacle = books.holds.obstacle(to: used, of: id) { return .notEnded(obstacle) }
             return .progressed(books.holds.noteProgress(used, of: id))
@@ -305,13 +306,18 @@ package struct AccountTable: ~Copyable {
     }
 
     private mutating func change(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
-        guard let step = ChangeStep(request, by: origin.author, books) else { return .noSuchRule }
-        if let answer = step.earlyAnswer(calls, at: books.now) { return answer }
-        for id in step.accounts { endPlanIfDue(of: id) }
-        let (answer, records) = step.apply(&books, &calls)
-        if answer.hasChanged, request.items[0].action == .erase {
+        guard let steps = ChangeSteps(request, by: origin.author, books) else { return .noSuchRule }
+        if let answer = steps.all[0].earlyAnswer(calls, at: books.now) { return answer }
+        for id in steps.all.flatMap(\.accounts) { endPlanIfDue(of: id) }
+        if let refusal = steps.refusal(books) { return refusal }
+        return steps.all.map { change(by: $0, of: origin, at: index) }[0]
+    }
+
+    private mutating func change(by step: ChangeStep, of origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
+        let (request, (answer, records)) = (step.request, step.apply(&books, &calls))
+        if request.items[0].action == .erase {
             history.forget(request.items[0].key, ofRule: request.rule)
-            if !semantics.erasesInPart { erasedKeys.append(request) }
+            if !semantics.erasesInPart { erasedKeys.append(request.parts[0]) }
         }
         history.add(records, ofRule: request.rule, by: origin, version: index)
         return answer

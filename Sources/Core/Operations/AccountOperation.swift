@@ -10,7 +10,7 @@ public enum AccountOperation: Hashable, Sendable {
     /// The key was over its limit, and its rule says `blockFor`. The rule is named by its hash.
     case lockOut(BucketID, rule: UInt64, key: [UInt8]? = nil)
     indirect case change(KeyRequest, by: ChangeOrigin)
-    case end(reservation: UInt64, actual: ActualCosts, id: CallID? = nil)
+    case end(reservation: UInt64, actual: ActualCosts, id: CallID? = nil, labels: CallNote? = nil)
     /// Notes what was used of a reservation so far.
     case progress(reservation: UInt64, used: ActualCosts)
     indirect case undo(Undo)

@@ -16,8 +16,8 @@ package struct KeyHistory: Codable, Equatable, Sendable {
         /// `\xff` stands for one byte.
         package var key: String
         /// `reset`, `block`, `unblock`, `plan`, `removePlan`, `until`, `removeUntil`, `newWindow`, `grant`, `credit`,
-        /// `setCredits`, `refund`, `startDay`, `timeZone`, `quota`, `cap`, `used` or `delete`. Later versions may add
-        /// more.
+        /// `setCredits`, `refund`, `startDay`, `startMonth`, `timeZone`, `quota`, `cap`, `used` or `delete`. Later
+        /// versions may add more.
         package var action: String = ""
         package var blockFor: String?
         /// The plan that was stored, or the plan that follows at ``until``.
@@ -29,6 +29,7 @@ package struct KeyHistory: Codable, Equatable, Sendable {
         package var tokens: Int64?
         /// The new terms. They are nil if the action has removed them.
         package var startDay: Int?
+        package var startMonth: Int?
         package var timeZone: String?
         package var quota: [String]?
         package var cap: Int64?

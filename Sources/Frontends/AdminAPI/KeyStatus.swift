@@ -24,17 +24,36 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     package var overage: Int64?
     /// The key's own terms, if it has any.
     package var startDay: Int?
+    package var startMonth: Int?
     package var timeZone: String?
     package var quota: [String]?
     package var cap: Int64?
     /// Only in the answer to a change of the plan or its end: the key's own terms that still override the plan, of
     /// `quota` and `cap`. Nil for none.
     package var keptTerms: [String]?
+    /// Only in the answer to a `GET`: its last refusals that the nodes remember, newest first. Nil for none.
+    package var recentRefusals: [Refusal]?
+
+    /// A call that a limit of the key has refused.
+    package struct Refusal: Codable, Equatable, Sendable {
+        package var at: String
+        /// `rate`, `quota`, `block`, or `room` if there was no memory for a new key.
+        package var refusedBy: String
+        /// The quota's period, if that is known.
+        package var per: String?
+        package var cost: Int64
+
+        package init(at: String, refusedBy: String, per: String?, cost: Int64) {
+            (self.at, self.refusedBy, self.per, self.cost) = (at, refusedBy, per, cost)
+        }
+    }
 
     /// Whether it has no usage, stored plan, block or terms, like a key that was mistyped.
     package var isBlank: Bool {
         !planStored && blockedUntil == nil && limits.allSatisfy { $0.used == 0 && ($0.previousUsed ?? 0) == 0 }
-            && (credits ?? 0) == 0 && startDay == nil && timeZone == nil && quota == nil && cap == nil && until == nil
+            && (credits ?? 0) == 0 && startDay == nil && startMonth == nil && timeZone == nil && quota == nil
+            && cap == nil && until == nil
+            && recentRefusals == nil
     }
 
     /// The highest ``Limit/usedPercent`` of its quotas.

@@ -37,7 +37,8 @@ struct CommitExchange: Exchange {
         case .notOpen:
             throw CallFailure(
                 .notFound, "there is no such open reservation: commit it once, within an hour of its expiry")
-        case .wrongLength: throw CallFailure(.invalidArgument, "the reservation needs one amount for all its limits")
+        case .wrongLength, .tooManyLabels:
+            throw CallFailure(.invalidArgument, "the reservation needs one amount for all its limits")
         case nil: throw CallFailure(.unavailable, "the cluster has not confirmed the commit: try again, at any node")
         }
     }

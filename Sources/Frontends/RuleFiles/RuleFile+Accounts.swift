@@ -4,10 +4,11 @@ import MillraceLimiterCore
 extension RuleFile {
     static func accountFields(of rule: Rule) -> [(name: String, json: String)] {
         var fields: [(name: String, json: String)] = []
-        if rule.showsQuotas { fields.append(("quota", json(rule.quotas))) }
+        if rule.showsQuotas { fields.append(("quota", json(rule.quotas, hasShiftedYears: rule.hasShiftedYears))) }
         if let overage = rule.overage { fields.append(("overage", json(overage: overage))) }
         if !rule.plans.isEmpty {
-            fields.append(("plans", "{\(rule.plans.map { "\(quoted($0.name)):\(json($0))" }.joined(separator: ","))}"))
+            fields.append(
+                ("plans", "{\(rule.plans.map { "\(quoted($0.name)):\(json($0, of: rule))" }.joined(separator: ","))}"))
         }
         if let header = rule.planHeader { fields.append(("planFrom", "{\"header\":\(quoted(header))}")) }
         if let time = rule.blockFor { fields.append(("blockFor", quoted(DurationText.render(time)))) }
@@ -22,10 +23,12 @@ extension RuleFile {
         return fields
     }
 
-    private static func json(_ plan: Plan) -> String {
+    private static func json(_ plan: Plan, of rule: Rule) -> String {
         var fields: [String] = plan.isUnlimited ? ["\"unlimited\":true"] : []
         if let limit = plan.limit { fields += ["\"rate\":\(json(rate: limit))", "\"burst\":\(limit.burst)"] }
-        if let quotas = plan.quotas { fields.append("\"quota\":\(json(quotas))") }
+        if let quotas = plan.quotas {
+            fields.append("\"quota\":\(json(quotas, hasShiftedYears: rule.hasShiftedYears))")
+        }
         if let overage = plan.overage { fields.append("\"overage\":\(json(overage: overage))") }
         if !plan.addresses.isEmpty {
             fields.append("\"addresses\":[\(plan.addresses.map { quoted($0.description) }.joined(separator: ","))]")
@@ -37,13 +40,16 @@ extension RuleFile {
         overage == Overage.unlimited ? quoted(QuotaText.render(overage: overage)) : String(overage)
     }
 
-    private static func json(_ quotas: [Quota]) -> String {
+    private static func json(_ quotas: [Quota], hasShiftedYears: Bool) -> String {
         let objects: [String] = quotas.map { quota in
             var fields: [String] = ["\"tokens\":\(quota.tokens)", "\"per\":\(quoted(QuotaText.render(quota.period)))"]
-            if case .calendar(let unit, let zone, let day) = quota.period {
+            if case .calendar(let unit, let zone, let day, let month) = quota.period {
                 fields.append("\"timeZone\":\(quoted(zone.name))")
+                // A plan's quota would otherwise inherit its rule's start.
+                let namesYear: Bool = unit == .year && hasShiftedYears
                 if unit == .week { fields.append("\"startDay\":\(quoted(QuotaText.weekdays[day - 1]))") }
-                if unit == .month { fields.append("\"startDay\":\(day)") }
+                if namesYear { fields.append("\"startMonth\":\(month)") }
+                if unit == .month || namesYear { fields.append("\"startDay\":\(day)") }
             }
             if case .aligned = quota.period { fields.append("\"aligned\":true") }
             if quota.period.isSliding { fields.append("\"sliding\":true") }
@@ -93,11 +99,12 @@ extension RuleFile {
 
     private static func yaml(_ quota: Quota, inheritingFrom rule: [Quota]) -> String {
         var fields: [String] = []
-        if case .calendar(let unit, let zone, let day) = quota.period {
+        if case .calendar(let unit, let zone, let day, let month) = quota.period {
             let inherited = InheritedCalendar(of: unit, from: rule)
             if zone.name != inherited.zone.name {
                 fields.append("timeZone: \(zone.name.contains(":") ? quoted(zone.name) : zone.name)")
             }
+            if month != inherited.startMonth { fields.append("startMonth: \(month)") }
             if day != inherited.startDay {
                 fields.append("startDay: \(unit == .week ? QuotaText.weekdays[day - 1] : String(day))")
             }

@@ -29,6 +29,10 @@ extension Node: NodeControl {
         driver.submit(request, by: author, reply: reply)
     }
 
+    public func refusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal] {
+        await driver.lastRefusals(of: key, inRule: rule)
+    }
+
     public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }
 
     public func notices(

@@ -218,6 +218,14 @@ private func customers(_ client: MillraceClient, user: String) async throws {
     _ = returned
 }
 
+private func upgrading(_ client: MillraceClient, team: String, user: String) async throws {
+    try await client.change([.plan("teams", key: team, to: "pro"), .plan("members", key: user, to: "pro")])
+}
+
+private func labelling(_ reservation: MillraceClient.Reservation, tokens: Int, model: String) throws {
+    try reservation.commit([tokens], labels: ["model": model])
+}
+
 private struct Chunk { var tokensSoFar: Int }
 
 private func undoing(_ client: MillraceClient, customer: User, job: User, forward: (User) async -> Bool) async throws {

@@ -95,7 +95,7 @@ final class SimulatedFrontends {
         learnRules()
         guard let (call, _, _) = try? Reserver(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
         // A caller whose commit is refused cancels. The simulated caller commits one number for all permits.
-        let actual: ActualCosts = (try? AcquireScanner.scanActual(commit.span)) ?? .all(0)
+        let actual: ActualCosts = (try? AcquireScanner.scanActual(commit.span).costs) ?? .all(0)
         cluster.gather(node: node, call.parts.map(Self.demand), .reserve(actual: actual[0], after: 50_000_000))
     }
 

@@ -32,6 +32,7 @@ import Testing
         ("POST", "/v1/rules/api-a/keys/k/reset", "", "keys:api-a"),
         ("POST", "/v1/rules/api-a/keys/k/grant", "", "keys:api-a"),
         ("DELETE", "/v1/rules/api-a/keys/k", "", "keys:api-a"), ("POST", "/v1/refund", "", "keys:"),
+        ("POST", "/v1/changes", "", "keys:"),
         ("POST", "/v1/rules/%22%0D%0A/keys/k/reset", "", "keys:"),
         ("DELETE", "/v1/key?rule=api-a&key=k", "", "keys:api-a"),
         ("POST", "/v1/key/grant?rule=api-a&key=k", "", "keys:api-a"),

@@ -272,6 +272,8 @@ final class ScriptedControl: NodeControl {
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? { nil }
     func plannedEnds(ofRule rule: String) async -> [String?: Int]? { nil }
 
+    func refusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal] { [] }
+
     func keyChanges() async -> [PastKeyChange] { state.withLock { $0.keyChanges } }
 
     func withdraw(_ slot: SlotID) { slots.withdraw(slot) }

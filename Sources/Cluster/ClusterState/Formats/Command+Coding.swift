@@ -342,7 +342,7 @@ extension RuleChange {
     fileprivate var needsRows: Bool {
         guard case .put(let rule) = self else { return false }
         // An hour was the default, which had no bytes.
-        return rule.hasOverage || rule.hasSecretKeys || rule.lends
+        return rule.hasOverage || rule.hasSecretKeys || rule.lends || rule.hasShiftedYears
             || rule.rememberIdsFor == IdempotencyKey.lifeOfAutomatic
     }
 }

@@ -21,6 +21,7 @@ struct Callers: ~Copyable {
     private var decided: [Holder.Decided] = []
     /// Decided requests of this process's own callers, for their buckets' watchers.
     private var watched: [WatchedRequest] = []
+    private var refusals: [(id: BucketID, isAccount: Bool, refusal: PastRefusal)] = []
     /// The counters of requests and decisions. The others stay 0.
     private(set) var counters = Holder.Counters()
     /// Decision counts by rule. The node adds those about slots.
@@ -160,6 +161,11 @@ struct Callers: ~Copyable {
         case .unavailable: counters.unavailable += 1
         }
         count(decision.outcome, about: request, ofCall: ofCall)
+        if !decision.isAllowed, request.purpose == .take,
+            let refusal = PastRefusal(decision, of: request.cost, by: request.bucket, at: arrived)
+        {
+            refusals.append((request.bucket.id, request.bucket.isAccount, refusal))
+        }
         decision.omitAccount(ifUnusedBy: request.bucket)
         if request.bucket.isWatched, tells { watched.append(WatchedRequest(request, decision, arrived: arrived)) }
         if request.bucket.isShadow, decision.outcome == .limited { decision.isShadowed = true }
@@ -302,6 +308,10 @@ struct Callers: ~Copyable {
 
     mutating func tellWatchers(on store: some AllowanceStore) {
         for request in watched.takeAll() { store.tell(request) }
+        guard !refusals.isEmpty else { return }
+        for (id, isAccount, refusal) in refusals.takeAll() {
+            store.withTable(for: id) { $0.refusals.add(refusal, of: id, isAccount: isAccount) }
+        }
     }
 }
 

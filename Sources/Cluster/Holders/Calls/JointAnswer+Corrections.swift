@@ -31,6 +31,7 @@ extension JointAnswer {
             self.init(end: .notOpen)
             (earlierEnd, self.billed) = (.expired, billed)
         case .wrongLength(let permits): self.init(end: .wrongLength(permits: permits))
+        case .tooManyLabels: self.init(end: .tooManyLabels)
         case .replayed(let results):
             guard case .end(_, let actual)? = kind else { return nil }
             self.init(actual, results: results)

@@ -359,7 +359,8 @@ extension AccountOperation {
         guard let call = request.joint else { return nil }
         switch call.kind {
         case .acquire, .charge, .reserve: return nil
-        case .end(let id, let actual): self = .end(reservation: id, actual: actual, id: CallID(of: request))
+        case .end(let id, let actual):
+            self = .end(reservation: id, actual: actual, id: CallID(of: request), labels: request.note)
         case .progress(let id, let used): self = .progress(reservation: id, used: used)
         case .undo:
             let keys: [Undo.Key] = call.permits.map { permit in

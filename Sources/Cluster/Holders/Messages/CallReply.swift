@@ -65,6 +65,7 @@ extension ByteWriter {
         case .wrongLength(let permits):
             write(UInt8(5))
             write(varying: Int64(permits))
+        case .tooManyLabels: write(UInt8(15))
         }
     }
 
@@ -110,6 +111,7 @@ extension ByteReader {
             (joint.end, joint.earlierEnd) = (.notOpen, ReservationEnd(rawValue: try read()))
             guard joint.earlierEnd != nil else { throw DecodingFailure("an unknown earlier end of a reservation") }
         case 5: joint.end = .wrongLength(permits: Int(try readVarying(upTo: Int64(JointCall.maximumPermits))))
+        case 15: joint.end = .tooManyLabels
         case 7:
             joint.undo = UndoOutcome(rawValue: try read())
             guard joint.undo != nil else { throw DecodingFailure("an unknown outcome of an undo") }

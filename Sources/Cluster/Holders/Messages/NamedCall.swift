@@ -16,7 +16,7 @@ public struct NamedCall: Hashable, Sendable {
     package private(set) var kind: JointCall.Kind
     private var permits: [Permit] = []
     package private(set) var idempotencyKey: IdempotencyKey?
-    /// These two come only with an idempotency key.
+    /// These two come only with an idempotency key, except that any commit may have labels.
     package private(set) var attempt: Attempt?
     package private(set) var note: CallNote?
     private var billsProgress: Bool = false
@@ -54,8 +54,7 @@ public struct NamedCall: Hashable, Sendable {
             wait = request.purpose == .charge ? -1 : min(max(0, request.maximumWait), Rule.maximumDelay)
         }
         billsProgress = request.billsProgress
-        guard let key = request.idempotencyKey else { return }
-        (idempotencyKey, attempt, note) = (key, request.attempt, request.note)
+        (idempotencyKey, attempt, note) = (request.idempotencyKey, request.attempt, request.note)
     }
 
     /// Whether the client has given an id to an acquire by itself.
@@ -92,7 +91,7 @@ public struct NamedCall: Hashable, Sendable {
                 : Call(taking: one.cost, from: one.bucket, key: one.key, within: one.bucket.mayWait ? wait : 0)
         }
         return call.idempotent(by: idempotencyKey).attempted(as: attempt).noted(note).billingProgress(billsProgress)
-            .request
+            .relabelling(note).request
     }
 
     package func resolved(in directory: RuleDirectory, caller: UInt64) -> JointCall? {
@@ -141,8 +140,9 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(permit.isForRepeats)
         }
         let hasMore: Bool = idempotencyKey != nil && (attempt != nil || note != nil || billsProgress)
-        writer.write(UInt8(idempotencyKey == nil ? (billsProgress ? 3 : 0) : hasMore ? 2 : 1))
+        writer.write(UInt8(idempotencyKey != nil ? (hasMore ? 2 : 1) : note != nil ? 4 : billsProgress ? 3 : 0))
         idempotencyKey?.encode(into: &writer)
+        if idempotencyKey == nil, note != nil { CallNote.write(note, into: &writer) }
         if hasMore {
             writer.write(attempt?.bits ?? 0)
             CallNote.write(note, into: &writer)
@@ -190,6 +190,10 @@ public struct NamedCall: Hashable, Sendable {
 
     private mutating func readIdentity(from reader: inout ByteReader) throws(DecodingFailure) {
         let form: UInt8 = try reader.read()
+        if form == 4, case .end = kind, let labels = try CallNote.read(from: &reader) {
+            note = labels
+            return
+        }
         guard form <= 3 else { throw DecodingFailure("an idempotency key of the form \(form)") }
         billsProgress = form == 3
         if form == 1 || form == 2 { idempotencyKey = try IdempotencyKey(from: &reader) }

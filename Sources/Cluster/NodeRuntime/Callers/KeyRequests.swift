@@ -31,6 +31,8 @@ struct KeyRequests: ~Copyable {
         let origin: ChangeOrigin
         let asker: Asker
         let deadline: ClockTime
+        /// The resets of rates at owners that must come before its changes.
+        var resets: [PendingRequest]
         /// Whether the log has its changes.
         var isCommitted: Bool = false
         var isReplayed: Bool = false
@@ -63,15 +65,17 @@ struct KeyRequests: ~Copyable {
         }
         let number: UInt64 = nextNumber
         nextNumber += 1
+        let resets: [PendingRequest] = directory?.resets(for: request, numbered: number, state: state) ?? []
         open[number] = Open(
-            request: request, origin: origin, asker: asker, deadline: now + AccountBatcher.changeTimeout)
+            request: request, origin: origin, asker: asker, deadline: now + AccountBatcher.changeTimeout, resets: resets
+        )
         bytes += request.textBytes
         if request.query != nil { return .submit(.readClock, for: number) }
         // The replica must know all loans from which the refunded call may have been served.
         if case .refund = request.items[0].action { return .submit(.readClock, for: number) }
         // A repeat must not reset the rate again.
-        if request.items[0].action.resetsRate, var id = CallID(of: request),
-            let rate = directory?.anyRate(for: request, state: state),
+        if !resets.isEmpty, var id = CallID(of: request),
+            let rate = directory?.anyRate(for: request, state: state) ?? directory?.wholeBucket(of: request),
             let account = directory?.account(of: rate, key: request.items[0].key)
         {
             var recall = AccountRequest(account: account.id, limits: account.accountLimits, cost: 0, count: 1)
@@ -79,7 +83,7 @@ struct KeyRequests: ~Copyable {
             (recall.id, recall.needsLog) = (id, true)
             return .submit(.request(recall), for: number)
         }
-        return change(number, state: state, directory: directory)
+        return change(number, state: state)
     }
 
     /// Takes the decision about a request's reset or look.
@@ -91,11 +95,13 @@ struct KeyRequests: ~Copyable {
         let isKnown: Bool = decided.decision.outcome != .unavailable && !decided.decision.isIsolated
         guard asked.isCommitted else {
             guard isKnown else { return end(decided.number, .unknown) }
-            return .submit(.change(asked.request, by: asked.origin), for: decided.number)
+            return change(decided.number, state: state)
         }
         var key: KeyState? = isKnown ? Self.keyState(by: decided.decision, for: asked.request, in: directory) : nil
         let account: Account = state.accounts.account(of: asked.request.items[0].key, rule: asked.request.rule)
         key?.terms = account.ownTerms ?? KeyTerms()
+        // Clients do not show it, and those of 0.5.0 cannot read it.
+        if asked.asker.client != nil { key?.terms.startMonth = nil }
         key?.planEnd = account.endOfPlan(after: state.accounts.clock.time)
         let isLost: Bool = key == nil && asked.request.isReadOnly
         return end(decided.number, isLost ? .unavailable("the key's owner cannot be reached: try again") : .done(key))
@@ -112,7 +118,7 @@ struct KeyRequests: ~Copyable {
         case (.admitted, nil) where state.accounts.loansHoldBack(request):
             open[number]?.resumesAt = now + KeyRequests.waitForLoans
             return nil
-        case (.admitted, nil): return change(number, state: state, directory: holder.directory)
+        case (.admitted, nil): return change(number, state: state)
         case (.replayed, _): return changed(.replayed(nil), for: number, state: state, holder: holder)
         case (.conflict, _): return end(number, .conflict)
         case (.undecided(.starting), _): return end(number, .noSuchRule)
@@ -148,9 +154,9 @@ struct KeyRequests: ~Copyable {
     }
 
     /// Goes on with one of them.
-    mutating func resume(_ number: UInt64, state: borrowing ReplicatedState, directory: RuleDirectory?) -> Step {
+    mutating func resume(_ number: UInt64, state: borrowing ReplicatedState) -> Step {
         open[number]?.resumesAt = nil
-        return change(number, state: state, directory: directory)
+        return change(number, state: state)
     }
 
     /// Ends the requests that have timed out, oldest first.
@@ -162,14 +168,12 @@ struct KeyRequests: ~Copyable {
 
     // MARK: Helpers
 
-    private func change(_ number: UInt64, state: borrowing ReplicatedState, directory: RuleDirectory?) -> Step {
+    /// The next reset at an owner, or else the changes themselves.
+    private mutating func change(_ number: UInt64, state: borrowing ReplicatedState) -> Step {
+        if let reset = open[number]!.resets.popLast() { return .decide(reset) }
         let asked: Open = open[number]!
-        let first: KeyRequest.Item = asked.request.items[0]
-        guard first.action.resetsRate, let rate = directory?.anyRate(for: asked.request, state: state) else {
-            // A request that only shows a key goes through the log too, so that it sees all earlier changes.
-            return .submit(.change(state.accounts.fitted(asked.request)!, by: asked.origin), for: number)
-        }
-        return .decide(PendingRequest(bucket: rate, key: first.key, cost: 0, purpose: .reset, number: number))
+        // A request that only shows a key goes through the log too, so that it sees all earlier changes.
+        return .submit(.change(state.accounts.fitted(asked.request)!, by: asked.origin), for: number)
     }
 
     private mutating func end(_ number: UInt64, _ answer: KeyAnswer) -> Step {
@@ -185,7 +189,7 @@ struct KeyRequests: ~Copyable {
         accounts: borrowing AccountProposer, now: ClockTime
     ) -> KeyAnswer? {
         if let fault = request.fault { return .refused(fault) }
-        guard Rule.isName(request.rule) else { return .noSuchRule }
+        guard request.parts.allSatisfy({ Rule.isName($0.rule) }) else { return .noSuchRule }
         guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
         guard state.accounts.fitted(request) != nil else {
             return .unavailable(

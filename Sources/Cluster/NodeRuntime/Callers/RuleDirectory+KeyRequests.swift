@@ -32,6 +32,20 @@ extension RuleDirectory {
         return tier.map { directory.rate(ofRule: place, tier: $0, key: request.items[0].key) }
     }
 
+    /// The resets that owners must make before the log makes a request's changes.
+    func resets(for request: KeyRequest, numbered number: UInt64, state: borrowing ReplicatedState) -> [PendingRequest]
+    {
+        // What the log would refuse does not reach the owners.
+        guard request.others.isEmpty || state.accounts.accepts(request) else { return [] }
+        var resets: [PendingRequest] = []
+        for part in request.parts where part.items.first?.action.resetsRate == true {
+            guard let rate = anyRate(for: part, state: state) else { continue }
+            resets.append(
+                PendingRequest(bucket: rate, key: part.items[0].key, cost: 0, purpose: .reset, number: number))
+        }
+        return resets
+    }
+
     /// The keys of a request that get another plan, each with its account.
     func newPlans(by request: KeyRequest) -> [(account: RequestedBucket, plan: PlanID)] {
         guard let place = rules.place(ofRule: request.rule), !rules[place].isInLog else { return [] }

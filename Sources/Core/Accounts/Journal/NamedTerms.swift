@@ -15,6 +15,7 @@ extension JournalLine.Terms {
                 case .quotas: .quotas(own.quotas)
                 case .cap: .cap(own.cap)
                 case .startDay: .startDay(own.startDay.map(Int64.init))
+                case .startMonth: .startMonth(own.startMonth.map(Int64.init))
                 case .timeZone: .timeZone(own.timeZone?.name)
                 case .block: .blockedUntil(account.block?.until)
                 case .reset: wasBlocked ? .blockedUntil(nil) : nil

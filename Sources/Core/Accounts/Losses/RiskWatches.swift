@@ -68,11 +68,13 @@ package struct RiskWatches: Sendable {
             switch operation {
             case .request(let request): count(in: request.account, of: request.limits.rule)
             case .call(let call): for permit in call.permits { count(in: permit.account, of: permit.limits.rule) }
-            case .end(let id, _, _):
+            case .end(let id, _, _, _):
                 for part in table.books.reservation(id)?.parts ?? [] { count(in: part.account, of: part.rule) }
-            case .change(let request, _) where watches[table.hash(ofRule: request.rule)] != nil:
-                let rule: UInt64 = table.hash(ofRule: request.rule)
-                keys += (ChangeStep(request, table.books)?.accounts ?? []).map { Touched(account: $0, rule: rule) }
+            case .change(let request, _):
+                for part in request.parts {
+                    guard case let rule = table.hash(ofRule: part.rule), watches[rule] != nil else { continue }
+                    keys += (ChangeStep(part, table.books)?.accounts ?? []).map { Touched(account: $0, rule: rule) }
+                }
             default: break
             }
         }

@@ -2,9 +2,9 @@ import MillraceBasics
 import MillraceJudge
 package import MillraceLimiterCore
 
-/// Applies an operator's request: all of its changes, or none. ``KeyChanges`` makes each.
+/// Applies the changes of an operator's request under one rule. ``KeyChanges`` makes each.
 struct ChangeStep {
-    private let request: KeyRequest
+    let request: KeyRequest
     private let author: String
     private let rule: UInt64
     private let policy: AccountPolicy
@@ -32,9 +32,8 @@ struct ChangeStep {
         return nil
     }
 
-    /// Makes all changes, or refuses the request. The records are for the history.
+    /// Makes all changes, which must have no ``refusal(_:)``. The records are for the history.
     func apply(_ books: inout Books, _ calls: inout CallMemory) -> (answer: KeyAnswer, records: [KeyChanges.Record]) {
-        if let refusal = refusal(books) { return (refusal, []) }
         let changed: [(item: KeyRequest.Item, id: BucketID)] = zip(request.items, accounts).filter {
             $0.0.action != .show
         }
@@ -75,7 +74,7 @@ struct ChangeStep {
         }
     }
 
-    private func refusal(_ books: Books) -> KeyAnswer? {
+    func refusal(_ books: Books) -> KeyAnswer? {
         if policy.journal != nil, books.journal.room == .none, !request.isReadOnly {
             return .unavailable(Shortage.journal.text)
         }
@@ -123,7 +122,7 @@ struct ChangeStep {
 }
 
 extension KeyRequest {
-    var isLikeGrant: Bool { items.contains(where: \.action.isLikeGrant) }
+    var isLikeGrant: Bool { items.contains(where: \.action.isLikeGrant) || others.contains(where: \.isLikeGrant) }
 }
 
 extension KeyRequest.Action {
@@ -131,7 +130,8 @@ extension KeyRequest.Action {
     fileprivate var isLikeGrant: Bool {
         switch self {
         case .grant, .credit, .refund, .newWindow, .replay: true
-        case .show, .reset, .block, .plan, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
+        case .show, .reset, .block, .plan, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .used, .until,
+            .thenNewWindow,
             .thenSameWindow, .cap, .erase:
             false
         }
@@ -143,7 +143,8 @@ extension KeyRequest.Action {
         case .refund: .refund
         case .erase: .erase
         case .replay: .replay
-        case .show, .reset, .block, .plan, .grant, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
+        case .show, .reset, .block, .plan, .grant, .startDay, .startMonth, .timeZone, .quotas, .used, .until,
+            .thenNewWindow,
             .thenSameWindow, .cap, .newWindow:
             .set
         }
@@ -155,6 +156,7 @@ extension CallID {
         guard let key = request.idempotencyKey, !request.isReadOnly else { return nil }
         var writer = ByteWriter()
         for item in request.items { writer.write(item) }
+        for other in request.others { writer.write(other) }
         self.init(key, ofChanges: writer.bytes)
     }
 }

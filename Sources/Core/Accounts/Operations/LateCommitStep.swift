@@ -6,6 +6,8 @@ import MillraceLimiterCore
 struct LateCommitStep {
     let expired: ExpiredReservations.Entry
     let actual: ActualCosts
+    /// It replaces the reservation's, if the commit has labels.
+    let note: CallNote?
     let drift: DriftBound
 
     func apply(_ books: inout Books, _ calls: inout CallMemory) -> AccountOutcome {
@@ -41,7 +43,14 @@ struct LateCommitStep {
             at: books.now)
         for key in accounts.indices {
             books.notify(&accounts[key], spending: charged[key].value)
-            books.save(accounts[key], as: Journal.Cause(isCancelled ? .cancel : .commit, note: reserved.note))
+            var cause = Journal.Cause(isCancelled ? .cancel : .commit, note: note ?? reserved.note)
+            // New labels need a line, also if the expiry has billed just as much.
+            if note != nil, charged[key] == .zero, let part = parts.first(where: { $0.account == accounts[key].id }),
+                !part.counters.isEmpty, !part.isErased
+            {
+                (cause.counted, cause.plan) = (part.time, part.plan)
+            }
+            books.save(accounts[key], as: cause)
         }
         return .ended(EndedReservation(reserved, actual: actual, results: results))
     }

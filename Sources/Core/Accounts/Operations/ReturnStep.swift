@@ -45,14 +45,14 @@ enum ReturnStep {
     /// The reservation's accounts are not known afterwards, so the key is also remembered under its id: once for each
     /// actual cost, since an entry has room for one result.
     static func end(
-        reservation id: UInt64, actual: ActualCosts, once call: CallID?, drift: DriftBound, _ books: inout Books,
+        reservation id: UInt64, actual: ActualCosts, labels: CallNote?, once call: CallID?, drift: DriftBound,
+        _ books: inout Books,
         _ calls: inout CallMemory
     )
         -> AccountOutcome
     {
-        let late: LateCommitStep? = books.expired[id].map { LateCommitStep(expired: $0, actual: actual, drift: drift) }
         guard let call else {
-            return late?.apply(&books, &calls) ?? end(reservation: id, actual: actual, &books, &calls)
+            return end(reservation: id, actual: actual, labels: labels, drift: drift, &books, &calls)
         }
         let now: Moment = books.now
         let own: [BucketID] = (0..<max(1, actual.list?.count ?? 1)).map { BucketID(high: id, low: UInt64($0)) }
@@ -70,8 +70,7 @@ enum ReturnStep {
             }
             return .notEnded(.replayed(([first] + others).map { .init(firstResult: $0) }))
         }
-        let outcome: AccountOutcome =
-            late?.apply(&books, &calls) ?? end(reservation: id, actual: actual, &books, &calls)
+        let outcome: AccountOutcome = end(reservation: id, actual: actual, labels: labels, drift: drift, &books, &calls)
         guard case .ended(let ended?) = outcome, call.use != .check || now.semantics.lacksRows else { return outcome }
         let policy: AccountPolicy? = parts.first.flatMap { books.rules.policies[$0.rule] }
         for (scope, result) in zip(own, ended.results) {
@@ -84,13 +83,30 @@ enum ReturnStep {
         return outcome
     }
 
-    /// The same without an idempotency key. `kind` replaces the usual kind of its lines.
-    static func end(
-        reservation id: UInt64, actual: ActualCosts, as kind: JournalLine.Kind? = nil, _ books: inout Books,
+    /// The same without an idempotency key, also after the expiry. Labels count only if the reservation has a note.
+    private static func end(
+        reservation id: UInt64, actual: ActualCosts, labels: CallNote?, drift: DriftBound, _ books: inout Books,
         _ calls: inout CallMemory
     ) -> AccountOutcome {
+        var note: CallNote?
+        if let labels, let own = books.reservation(id)?.note {
+            note = own.relabelled(by: labels)
+            guard note != nil else { return .notEnded(.tooManyLabels) }
+        }
+        guard let expired = books.expired[id] else {
+            return end(reservation: id, actual: actual, note: note, &books, &calls)
+        }
+        return LateCommitStep(expired: expired, actual: actual, note: note, drift: drift).apply(&books, &calls)
+    }
+
+    /// Ends an open reservation. `kind` and `note` replace those of its lines.
+    static func end(
+        reservation id: UInt64, actual: ActualCosts, as kind: JournalLine.Kind? = nil, note: CallNote? = nil,
+        _ books: inout Books, _ calls: inout CallMemory
+    ) -> AccountOutcome {
         if let obstacle = books.holds.obstacle(to: actual, of: id) { return .notEnded(obstacle) }
-        let reserved: Reserved = books.holds.settle(id, remembers: !books.now.semantics.forgetsEndedReservations)
+        var reserved: Reserved = books.holds.settle(id, remembers: !books.now.semantics.forgetsEndedReservations)
+        if let note { reserved.note = note }
         let isCancelled: Bool = reserved.parts.indices.allSatisfy { actual[$0] == 0 }
         calls.noteEnd(of: reserved, isCancelled ? .cancelled : .committed, at: books.now)
         let results = putBack(reserved, actual: actual, as: kind ?? (isCancelled ? .cancel : .commit), &books)

@@ -151,6 +151,10 @@ package struct AccountBatcher: Sendable {
         if case .change(let request, _) = operation, request.idempotencyKey != nil, request.isLikeGrant {
             recentGrants.add(1, to: table.hash(ofRule: request.rule), at: now)
         }
+        // The bill matters more than the labels, while older nodes cannot read them.
+        if case .end(let id, let actual, let call, .some) = operation, !table.takesLabelsOfCommits {
+            operation = .end(reservation: id, actual: actual, id: call)
+        }
         var takes = AccountBudget.Amounts()
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         switch operation {
@@ -172,7 +176,7 @@ package struct AccountBatcher: Sendable {
         case .plain(let commands):
             let room = table.room(for: commands.all, pending: promised.places, in: budget)
             (operation, takes.places) = (.plain(PlainCommands(commands.all, room: room.allowed)), room.expected)
-        case .end(let id, let actual, var call?):
+        case .end(let id, let actual, var call?, let labels):
             let parts: [Reserved.Part] = table.holds[id]?.parts ?? []
             let rule: UInt64 = parts.first?.rule ?? 0
             if budget.hasID(besides: recentIDs.count(of: rule, at: now)) {
@@ -181,7 +185,7 @@ package struct AccountBatcher: Sendable {
             } else if table.endsWithoutIDs {
                 // A reservation must be able to end. It ends once anyway, so a repeat only gets another answer.
                 call.use = .check
-                operation = .end(reservation: id, actual: actual, id: call)
+                operation = .end(reservation: id, actual: actual, id: call, labels: labels)
             }
         case .undo(var undo):
             if budget.hasID(besides: recentIDs.count(of: undo.keys[0].rule, at: now)) {
@@ -193,7 +197,7 @@ package struct AccountBatcher: Sendable {
             if !undo.keys.contains(where: { table.hasJournal($0.rule) }) { undo.note = nil }
             operation = .undo(undo)
         case .change(var request, let origin) where request.note != nil:
-            if !table.hasJournal(table.hash(ofRule: request.rule)) { request.note = nil }
+            if !request.parts.contains(where: { table.hasJournal(table.hash(ofRule: $0.rule)) }) { request.note = nil }
             operation = .change(request, by: origin)
         case .lockOut(let account, let rule, _):
             guard table.hasRoom(toLockOut: account, of: rule, in: budget) else {
@@ -494,7 +498,7 @@ extension AccountOperation {
     /// Its size in a log entry at most.
     fileprivate var maximumBytes: Int {
         switch self {
-        case .change(let request, _): 1_024 + 12 * request.items.count + request.textBytes
+        case .change(let request, _): 1_024 + 12 * request.items.count + 256 * request.others.count + request.textBytes
         case .call(let call):
             call.permits.reduce(0) { $0 + $1.maximumBytes }
                 + (call.reservation?.parts.reduce(64) { $0 + 144 + $1.watchedKey.count } ?? 0)
@@ -502,7 +506,8 @@ extension AccountOperation {
         case .putBack(let returned): 128 + 8 * returned.counters.count
         case .giveUp: 512
         case .release(let ids): 8 + 8 * ids.count
-        case .end(_, .each(let list), _), .progress(_, .each(let list)): 64 + 9 * list.count
+        case .end(_, let actual, _, let labels): 224 + 9 * (actual.list?.count ?? 0) + (labels?.byteCount ?? 0)
+        case .progress(_, .each(let list)): 64 + 9 * list.count
         case .undo(let undo): 1_024 + 24 * undo.keys.count
         case .request(let request): request.maximumBytes
         default: 224 + keyBytes

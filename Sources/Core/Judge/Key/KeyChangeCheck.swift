@@ -80,7 +80,10 @@ package struct KeyChangeCheck {
         case .credit(let tokens) where terms.credits + tokens > Quota.maximumTokens:
             return "a key can have \(Quota.maximumTokens) credits in all: grant fewer"
         case .cap(.some) where lacksWindows: return lacking("with windows for overage to follow")
-        case .startDay(.some) where policy.period(like: .calendar(.month)) == nil: return lacking("per month")
+        case .startMonth(.some) where policy.period(like: .calendar(.year)) == nil: return lacking("per year")
+        case .startDay(.some) where terms.startMonth == nil && policy.period(like: .calendar(.month)) == nil:
+            guard policy.period(like: .calendar(.year)) != nil else { return lacking("per month") }
+            return "a year needs a month to begin in: give key '\(shownKey)' a 'startMonth' too"
         case .timeZone(.some) where policy.periods.allSatisfy { $0.unit == nil }:
             return lacking("that follows the calendar")
         case .quotas(let quotas):

@@ -46,7 +46,7 @@ package struct KeyChanges {
                 window.counter.granted = min(Quota.maximumTokens, window.counter.granted + tokens)
                 bookkeeper.store(window, of: customer, in: &account)
             }
-        case .credit, .setCredits, .startDay, .timeZone, .quotas, .cap:
+        case .credit, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .cap:
             changeTerms(of: &account, by: item.action, under: policy)
         case .used(let tokens, let period):
             let named: UInt64? = period.flatMap(policy.period)?.counter
@@ -348,6 +348,7 @@ extension KeyTerms {
         case .credit(let tokens): credits = max(0, credits + tokens)
         case .setCredits(let tokens): credits = tokens
         case .startDay(let day): startDay = day
+        case .startMonth(let month): startMonth = month
         case .cap(let tokens): cap = tokens
         case .timeZone(let zone): timeZone = zone?.withoutOffsets
         case .quotas(let own):
@@ -368,7 +369,7 @@ extension AccountPolicy {
     /// A key's time zone: its own, or else that of its longest quota with a calendar, or else UTC.
     func zone(of tier: Tier, _ own: KeyTerms?) -> TimeZoneRules {
         let calendars: [Period] = quotas(of: tier, own ?? KeyTerms()).map(\.period).filter { $0.unit != nil }
-        guard case .calendar(_, let zone, _)? = calendars.longestWithWindows else { return own?.timeZone ?? .utc }
+        guard case .calendar(_, let zone, _, _)? = calendars.longestWithWindows else { return own?.timeZone ?? .utc }
         return own?.timeZone ?? zone
     }
 }

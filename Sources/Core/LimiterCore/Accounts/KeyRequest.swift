@@ -1,4 +1,5 @@
-/// An operator's request about keys of one rule: to show one, to list them, or to change some, all or none.
+/// An operator's request about keys of one rule: to show one, to list them, or to change some, all or none. A change
+/// of one key may bring those of ``others``, under any rules.
 public struct KeyRequest: Hashable, Sendable {
     /// What to do to a key.
     public enum Action: Hashable, Sendable {
@@ -18,6 +19,8 @@ public struct KeyRequest: Hashable, Sendable {
         case setCredits(Int64)
         /// Nil removes the key's own.
         case startDay(Int?)
+        /// It belongs before a start day.
+        case startMonth(Int?)
         case timeZone(TimeZoneRules?)
         /// None removes the key's own.
         case quotas([Quota])
@@ -66,6 +69,11 @@ public struct KeyRequest: Hashable, Sendable {
     /// Set if it has no items, and lists keys. Embedded clients cannot ask that.
     public private(set) var query: KeyQuery?
 
+    /// The further keys that change with its own. They have no plan, id or note of their own.
+    public private(set) var others: [KeyRequest] = []
+
+    /// The maximum number of keys in a request with ``others``.
+    public static let maximumParts: Int = 16
     /// The maximum number of items.
     public static let maximumItems: Int = 20_000
     /// The maximum of ``textBytes``. A request must fit into one log entry.
@@ -86,6 +94,20 @@ public struct KeyRequest: Hashable, Sendable {
         self.query = query
     }
 
+    /// Joins requests that each change one key, so that all act or none. There must be at least one.
+    public init(together parts: [KeyRequest]) {
+        self = parts[0]
+        others = parts.dropFirst().map { KeyRequest(rule: $0.rule, items: $0.items) }
+    }
+
+    /// Its own changes, and then the ``others``. Only the first has the idempotency key.
+    package var parts: [KeyRequest] {
+        var all: [KeyRequest] = [self] + others
+        all[0].others = []
+        for i in all.indices { all[i].note = note }
+        return all
+    }
+
     /// The same request under a rule with secret keys.
     package var withFingerprints: KeyRequest {
         var request: KeyRequest = self
@@ -97,13 +119,15 @@ public struct KeyRequest: Hashable, Sendable {
     /// Whether it changes nothing.
     public var isReadOnly: Bool { items.allSatisfy { $0.action == .show } }
 
-    /// The key, if all items have the same one.
-    public var onlyKey: [UInt8]? { items.allSatisfy { $0.key == items[0].key } ? items.first?.key : nil }
+    /// The key, if all changes have the same one.
+    public var onlyKey: [UInt8]? {
+        others.isEmpty && items.allSatisfy { $0.key == items[0].key } ? items.first?.key : nil
+    }
 
     /// The size of all keys, plans' names, quotas and different time zones, in bytes.
     public var textBytes: Int {
         var zones: Set<String> = []
-        return items.reduce(0) { sum, item in
+        return items.reduce(others.reduce(0) { $0 + 256 + $1.textBytes }) { sum, item in
             let more: Int =
                 switch item.action {
                 case .plan(let name?): name.utf8.count
@@ -119,7 +143,32 @@ public struct KeyRequest: Hashable, Sendable {
     }
 
     /// Why no rule can take it; nil if there is no such reason.
-    public var fault: String? {
+    public var fault: String? { others.isEmpty ? ownFault : faultOfParts }
+
+    private var faultOfParts: String? {
+        let all: [KeyRequest] = parts
+        guard all.count <= KeyRequest.maximumParts else {
+            return "\(all.count) keys cannot change together: name at most \(KeyRequest.maximumParts)"
+        }
+        for (i, part) in all.enumerated() {
+            if let fault = part.ownFault { return fault }
+            let isChange: Bool = part.items.allSatisfy { item in
+                switch item.action {
+                case .show, .reset, .refund, .replay: false
+                default: true
+                }
+            }
+            guard let key = part.onlyKey, isChange, part.items.count <= 32 else {
+                return "only changes of single keys, and their erasures, can go together"
+            }
+            guard !all[..<i].contains(where: { $0.rule == part.rule && $0.onlyKey == key }) else {
+                return "change \(i + 1) names the rule and the key of an earlier one: join the two"
+            }
+        }
+        return nil
+    }
+
+    private var ownFault: String? {
         if let plan, !Rule.isName(plan) { return KeyRequest.fault(ofPlan: plan) }
         if let query {
             return (1...KeyQuery.maximumTop).contains(query.top) && items.isEmpty
@@ -167,6 +216,8 @@ public struct KeyRequest: Hashable, Sendable {
                 return "a cap must be 0 to \(Quota.maximumTokens) tokens, not \(tokens)"
             case .startDay(let day?) where !(1...31).contains(day):
                 return "a month can start on day 1 to 31, not on day \(day): write 31 for its last day"
+            case .startMonth(let month?) where !(1...12).contains(month):
+                return "a year can start in month 1 to 12, not in month \(month)"
             case .quotas(let quotas)
             where min(Quota.maximumPeriods, Set(quotas.map(\.period.counter)).count) < quotas.count:
                 return "a key can have one quota for each period of its rule: omit the others"

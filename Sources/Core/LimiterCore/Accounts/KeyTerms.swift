@@ -2,6 +2,8 @@
 public struct KeyTerms: Hashable, Sendable {
     /// The day on which its months begin.
     public var startDay: Int?
+    /// The month in which its years begin. Only with that does ``startDay`` count for years too.
+    public var startMonth: Int?
     public var timeZone: TimeZoneRules?
     /// Its quotas in place of all of its plan's. Only their tokens and the kinds of their periods count.
     public var quotas: [Quota] = []
@@ -14,7 +16,10 @@ public struct KeyTerms: Hashable, Sendable {
 
     /// A period of the key's rule in the key's own calendar.
     package func adjusted(_ period: Period) -> Period {
-        guard case .calendar(let unit, let zone, let day) = period else { return period }
-        return .calendar(unit, zone: timeZone ?? zone, startDay: unit == .month ? startDay ?? day : day)
+        guard case .calendar(let unit, let zone, let day, let month) = period else { return period }
+        let ownMonth: Int? = unit == .year ? startMonth : nil
+        return .calendar(
+            unit, zone: timeZone ?? zone, startDay: unit == .month || ownMonth != nil ? startDay ?? day : day,
+            startMonth: ownMonth ?? month)
     }
 }

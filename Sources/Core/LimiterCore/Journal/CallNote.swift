@@ -60,6 +60,16 @@ public struct CallNote: Hashable, Sendable {
         return (id, labels)
     }
 
+    /// The same note with the labels of a commit, which replace those of the same name; nil if they are too many then.
+    package func relabelled(by commit: CallNote) -> CallNote? {
+        let (own, new) = (contents, commit.contents.labels)
+        let kept: [Label] = own.labels.filter { label in !new.contains { $0.name == label.name } }
+        return try? CallNote(plain: own.id[...], kept + new)
+    }
+
+    /// The labels of a commit. Its lines have the id of its reservation's call, so this one's is a placeholder.
+    package init(ofCommit labels: [Label]) throws(LimitError) { try self.init(plain: [UInt8(ascii: "-")], labels) }
+
     /// The size of its encoding at most.
     package var byteCount: Int { bytes.count + 2 }
 

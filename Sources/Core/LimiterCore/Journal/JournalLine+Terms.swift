@@ -10,6 +10,7 @@ extension JournalLine {
             case quotas([Quota])
             case cap(Int64?)
             case startDay(Int64?)
+            case startMonth(Int64?)
             case timeZone(String?)
             case blockedUntil(Int64?)
         }
@@ -45,6 +46,7 @@ extension ByteWriter {
         case .startDay(let day): write(kind: 4, number: day)
         case .timeZone(let name): write(kind: 5, text: name)
         case .blockedUntil(let time): write(kind: 6, number: time)
+        case .startMonth(let month): write(kind: 7, number: month)
         }
     }
 
@@ -74,6 +76,7 @@ extension ByteReader {
         case 4: return .startDay(try readNumber())
         case 5: return .timeZone(try readText())
         case 6: return .blockedUntil(try readNumber())
+        case 7: return .startMonth(try readNumber())
         case let kind: throw DecodingFailure("an unknown term \(kind) in a line")
         }
     }

@@ -1,8 +1,9 @@
 /// When the windows of a quota end. Lengths are in nanoseconds, and times in nanoseconds since 1970.
 public enum Period: Hashable, Sendable {
     /// With a unit of the calendar. A week begins on `startDay`, from 1 for Monday to 7. A month begins on `startDay`,
-    /// or on its last day if it is shorter. For other units, `startDay` is 1.
-    case calendar(CalendarUnit, zone: TimeZoneRules = .utc, startDay: Int = 1)
+    /// or on its last day if it is shorter. A year begins in the same way, in `startMonth`. Both are 1 where they mean
+    /// nothing.
+    case calendar(CalendarUnit, zone: TimeZoneRules = .utc, startDay: Int = 1, startMonth: Int = 1)
     /// This long after the request that has opened the window.
     case duration(Int64)
     /// At each multiple of this length since 1970.
@@ -18,15 +19,20 @@ public enum Period: Hashable, Sendable {
     /// The usual length of a window.
     public var length: Int64 {
         switch self {
-        case .calendar(let unit, _, _): unit.seconds * Period.second
+        case .calendar(let unit, _, _, _): unit.seconds * Period.second
         case .duration(let length), .aligned(let length), .sliding(let length): length
         }
     }
 
     /// The unit, if the windows follow the calendar.
-    public var unit: CalendarUnit? { if case .calendar(let unit, _, _) = self { unit } else { nil } }
+    public var unit: CalendarUnit? { if case .calendar(let unit, _, _, _) = self { unit } else { nil } }
 
     public var isSliding: Bool { if case .sliding = self { true } else { false } }
+
+    /// Whether it is a year that does not begin on 1 January.
+    package var isShiftedYear: Bool {
+        if case .calendar(.year, _, let day, let month) = self { day != 1 || month != 1 } else { false }
+    }
 
     /// The same without a time zone or a start day.
     package var plain: Period { unit.map { .calendar($0) } ?? self }
@@ -36,8 +42,9 @@ public enum Period: Hashable, Sendable {
         switch self {
         case .duration(let length), .sliding(let length): time + length
         case .aligned(let length): (time / length + 1) * length
-        case .calendar(let unit, let zone, let startDay):
-            Period.end(of: unit, at: time / Period.second, in: zone, startDay: Int64(startDay)) * Period.second
+        case .calendar(let unit, let zone, let day, let month):
+            Period.end(of: unit, at: time / Period.second, in: zone, startDay: Int64(day), startMonth: Int64(month))
+                * Period.second
         }
     }
 
@@ -53,7 +60,7 @@ public enum Period: Hashable, Sendable {
     /// Which of a key's counters it uses. Another time zone or start day keeps the counter, and so the usage.
     package var counter: UInt64 {
         switch self {
-        case .calendar(let unit, _, _): UInt64(unit.rawValue)
+        case .calendar(let unit, _, _, _): UInt64(unit.rawValue)
         case .duration(let length): UInt64(length) << 1
         case .aligned(let length): UInt64(length) << 1 | 1
         case .sliding(let length): UInt64(length) << 1 | 1 << 63
@@ -64,7 +71,9 @@ public enum Period: Hashable, Sendable {
     private static let day: Int64 = 86_400
 
     /// The same in seconds.
-    private static func end(of unit: CalendarUnit, at time: Int64, in zone: TimeZoneRules, startDay: Int64) -> Int64 {
+    private static func end(
+        of unit: CalendarUnit, at time: Int64, in zone: TimeZoneRules, startDay: Int64, startMonth: Int64
+    ) -> Int64 {
         let offset: Int64 = zone.offset(at: time)
         // A day is added and taken away again, so that the division never sees a negative number.
         let today: Int64 = (time + offset + day) / day - 1
@@ -80,7 +89,10 @@ public enum Period: Hashable, Sendable {
             let month: Int64 = CivilMonth.containing(day: today)
             let start: Int64 = CivilMonth.day(startDay, of: month)
             next = today < start ? start : CivilMonth.day(startDay, of: month + 1)
-        case .year: next = CivilMonth.day(1, of: (CivilMonth.containing(day: today) / 12 + 1) * 12)
+        case .year:
+            let month: Int64 = CivilMonth.containing(day: today) / 12 * 12 + startMonth - 1
+            let start: Int64 = CivilMonth.day(startDay, of: month)
+            next = today < start ? start : CivilMonth.day(startDay, of: month + 12)
         }
         return zone.firstTime(from: time, showing: next * day)
     }

@@ -23,9 +23,9 @@ extension ByteWriter {
         write(quota.countsRefused)
         switch quota.period {
         case .duration, .aligned, .sliding: write(plain: quota.period)
-        case .calendar(let unit, let zone, let startDay):
+        case .calendar(let unit, let zone, let startDay, let startMonth):
             write(unit.rawValue)
-            write(UInt8(startDay))
+            write(varying: Int64(startDay + 32 * (startMonth - 1)))
             write(zone)
         }
     }
@@ -40,7 +40,7 @@ extension ByteWriter {
     /// Writes a period without its time zone and start day.
     package mutating func write(plain period: Period) {
         switch period {
-        case .calendar(let unit, _, _): return write(unit.rawValue)
+        case .calendar(let unit, _, _, _): return write(unit.rawValue)
         case .duration: write(UInt8(0))
         case .aligned: write(UInt8(7))
         case .sliding: write(UInt8(8))
@@ -103,8 +103,8 @@ extension ByteReader {
     private mutating func readPeriod() throws(DecodingFailure) -> Period {
         let plain: Period = try readPlainPeriod()
         guard let unit = plain.unit else { return plain }
-        let day: UInt8 = try read()
-        return .calendar(unit, zone: try readZone(), startDay: Int(day))
+        let (months, day) = Int(try readVarying(upTo: 12 * 32 - 1)).quotientAndRemainder(dividingBy: 32)
+        return .calendar(unit, zone: try readZone(), startDay: day, startMonth: months + 1)
     }
 
     package mutating func readPlainQuotas() throws(DecodingFailure) -> [Quota] {

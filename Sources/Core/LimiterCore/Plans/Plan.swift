@@ -40,4 +40,18 @@ public struct Plan: Hashable, Sendable {
         try Plan(
             name: name, limit: limit, quotas: quotas, overage: overage, isUnlimited: isUnlimited, addresses: addresses)
     }
+
+    /// See ``Rule/forClients``.
+    var forClients: Plan {
+        try! Plan(
+            name: name, limit: limit, quotas: quotas?.forClients, overage: nil, isUnlimited: isUnlimited,
+            addresses: addresses)
+    }
+}
+
+extension [Quota] {
+    /// See ``Rule/forClients``.
+    var forClients: [Quota] {
+        map { $0.period.isShiftedYear ? $0.with($0.period.plain, countsRefused: $0.countsRefused) : $0 }
+    }
 }

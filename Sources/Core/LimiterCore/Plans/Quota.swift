@@ -16,12 +16,17 @@ public struct Quota: Hashable, Sendable {
             throw RuleError("a quota must have 0 to \(Quota.maximumTokens) tokens, not \(tokens)")
         }
         switch period {
-        case .calendar(.week, _, let day) where !(1...7).contains(day):
+        case .calendar(.week, _, let day, _) where !(1...7).contains(day):
             throw RuleError("a week can start on monday to sunday, not on day \(day)")
-        case .calendar(.month, _, let day) where !(1...31).contains(day):
+        case .calendar(.month, _, let day, _) where !(1...31).contains(day),
+            .calendar(.year, _, let day, _) where !(1...31).contains(day):
             throw RuleError("a month can start on day 1 to 31, not on day \(day): write 31 for its last day")
-        case .calendar(let unit, _, let day) where unit != .week && unit != .month && day != 1:
-            throw RuleError("only weeks and months have a start day: omit 'startDay'")
+        case .calendar(let unit, _, let day, _) where ![.week, .month, .year].contains(unit) && day != 1:
+            throw RuleError("only weeks, months and years have a start day: omit 'startDay'")
+        case .calendar(let unit, _, _, let month) where unit != .year && month != 1:
+            throw RuleError("only years have a start month: omit 'startMonth'")
+        case .calendar(_, _, _, let month) where !(1...12).contains(month):
+            throw RuleError("a year can start in month 1 to 12, not in month \(month)")
         case .duration(let length) where !Period.lengths.contains(length),
             .aligned(let length) where !Period.lengths.contains(length),
             .sliding(let length) where !Period.lengths.contains(length):

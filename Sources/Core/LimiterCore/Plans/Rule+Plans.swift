@@ -19,6 +19,11 @@ extension Rule {
     /// Whether it or one of its plans allows overage.
     package var hasOverage: Bool { overage != nil || plans.contains { $0.overage != nil } }
 
+    /// Whether one of its years does not begin on 1 January.
+    package var hasShiftedYears: Bool {
+        (quotas + plans.flatMap { $0.quotas ?? [] }).contains(where: \.period.isShiftedYear)
+    }
+
     /// The same rule with these quotas and plans. With `blockFor`, a refusal blocks the key for so many nanoseconds.
     /// `planHeader` names the header field in which a reverse proxy says which plan a visitor has.
     public func with(
@@ -60,7 +65,7 @@ extension Rule {
     package var accountBytes: Int {
         let all: [Quota] = quotas + plans.flatMap { $0.quotas ?? [] }
         return all.reduce(plans.reduce(0) { $0 + 128 + 64 * $1.addresses.count }) { sum, quota in
-            if case .calendar(_, let zone, _) = quota.period { sum + 96 + 8 * zone.changes.count } else { sum + 18 }
+            if case .calendar(_, let zone, _, _) = quota.period { sum + 96 + 8 * zone.changes.count } else { sum + 18 }
         }
     }
 
@@ -68,7 +73,7 @@ extension Rule {
     var periods: [Period] {
         var (all, seen): ([Period], Set<UInt64>) = ((quotas + plans.flatMap { $0.quotas ?? [] }).map(\.period), [])
         if let unit = bookkeeping.usageBy, let longest = all.longestWithWindows {
-            let zone: TimeZoneRules = if case .calendar(_, let zone, _) = longest { zone } else { .utc }
+            let zone: TimeZoneRules = if case .calendar(_, let zone, _, _) = longest { zone } else { .utc }
             all.append(.calendar(unit, zone: zone))
         }
         return all.filter { seen.insert($0.counter).inserted }

@@ -121,6 +121,12 @@ public struct Call: Sendable {
         return self
     }
 
+    /// The same end of a reservation, with labels for the whole job. See ``CallNote/init(ofCommit:)``.
+    package consuming func relabelling(_ labels: CallNote?) -> Call {
+        if case .end? = request.joint?.kind { request.note = labels }
+        return self
+    }
+
     /// The same call as an attempt of an invocation, which can then be undone. Give it its idempotency key first.
     public consuming func attempted(as attempt: Attempt?) -> Call {
         if let attempt, request.idempotencyKey != nil { request.attempt = attempt }

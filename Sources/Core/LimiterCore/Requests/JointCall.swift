@@ -88,6 +88,8 @@ public struct JointAnswer: Equatable, Sendable {
         case notOpen
         /// It has so many permits, and the list of actual costs has another length. The reservation stays open.
         case wrongLength(permits: Int)
+        /// With the labels of its commit, it would have too many. It stays open, too.
+        case tooManyLabels
     }
 
     /// The decision about each permit. If the call is refused, those that are allowed have taken nothing, and say so.

@@ -27,7 +27,7 @@ public struct PendingRequest: Sendable {
     /// Whether the key may be blocked, although its rule has no accounts. Then its account decides first all the same.
     package var mayBeBlocked: Bool = false
     package internal(set) var idempotencyKey: IdempotencyKey?
-    /// These two come only with an idempotency key.
+    /// These two come only with an idempotency key, except that any commit may have labels.
     package internal(set) var attempt: Attempt?
     package internal(set) var note: CallNote?
     /// For a reservation: whether its expiry bills its progress, and not all its tokens.

@@ -31,12 +31,15 @@ public struct WatchedRequest: Sendable {
 }
 
 extension AllowanceStore {
-    /// Reports a local decision to the bucket's watchers. `key` is read only if there are any.
+    /// Notes a local refusal, and reports any local decision to the bucket's watchers.
+    ///
+    /// `key` is read only if there are any.
     @inlinable
     public func tell(
         _ decision: Decision, about bucket: RequestedBucket, key: @autoclosure () -> [UInt8], cost: Int64,
         at now: ClockTime
     ) {
+        if !decision.isAllowed { noteRefusal(decision, of: cost, by: bucket, at: now) }
         guard bucket.isWatched else { return }
         tell(WatchedRequest(bucket, key: key(), cost: cost, decision: decision, arrived: now))
     }

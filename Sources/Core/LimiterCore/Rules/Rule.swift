@@ -237,7 +237,8 @@ public struct Rule: Hashable, Sendable {
         return rule
     }
 
-    /// The rule as embedded clients get it. They serve no proxies, and each answer tells them of its overage.
+    /// The rule as embedded clients get it. They serve no proxies, and each answer tells them of its overage and its
+    /// windows.
     ///
     /// A header field stands for ``hasSecretKeys``, and ``exact`` for ``isMeter``, since all versions of the client can
     /// read those.
@@ -246,7 +247,9 @@ public struct Rule: Hashable, Sendable {
         (rule.exact, rule.lends, rule.rememberIdsFor) = (exact || isMeter, false, nil)
         (rule.keySource, rule.visitors) = (hasSecretKeys ? .header("Authorization") : .address, .standard)
         rule.hasSecretKeys = false
-        if hasOverage { (rule.overage, rule.plans) = (nil, plans.map { try! $0.with(overage: nil) }) }
+        if hasOverage || hasShiftedYears {
+            (rule.overage, rule.quotas, rule.plans) = (nil, quotas.forClients, plans.map(\.forClients))
+        }
         return rule
     }
 

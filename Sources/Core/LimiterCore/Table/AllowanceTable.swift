@@ -95,6 +95,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
     private var freeExtra: UInt16 = 0
     /// What this shard has decided, by rule.
     public var decisions = DecisionCounts()
+    package var refusals = RecentRefusals()
     /// The allowances of quotas.
     package var accounts = AccountAllowances()
     /// How many times everything was discarded.

@@ -8,6 +8,8 @@ public enum IneffectiveEnd: Hashable, Sendable {
     case expired(billed: [Int64])
     /// The reservation has so many permits, and the list of actual costs has another length.
     case wrongLength(permits: Int)
+    /// With the labels of its commit, the reservation would have more than a call can have.
+    case tooManyLabels
     /// An earlier call with the same idempotency key has ended the reservation, and had these results.
     case replayed([EndedReservation.Result])
 }

@@ -135,7 +135,11 @@ extension ByteWriter {
             write(UInt8(4))
             write(request)
             write(origin)
-        case .end(let id, let actual, let call):
+        case .end(let id, let actual, let call, let labels):
+            if labels != nil {
+                write(UInt8(27))
+                CallNote.write(labels, into: &self)
+            }
             write(UInt8(actual.list == nil ? 6 : 16))
             write(id)
             actual.encode(into: &self)
@@ -228,10 +232,12 @@ extension ByteReader {
         case 24: return try .acknowledge(through: read(), reader: readString(limit: JournalChange.maximumNameLength))
         case 25: return .changeJournal(try JournalChange(from: &self))
         case 26: return .release(try readAutomaticIDs())
-        case 6, 16:
-            return .end(
-                reservation: try read(), actual: try ActualCosts(from: &self, isList: kind == 16),
-                id: try readBool() ? CallID(from: &self) : nil)
+        case 6, 16: return try readEnd(kind: kind, labels: nil)
+        case 27:
+            guard let labels = try CallNote.read(from: &self), case let end = try read(UInt8.self),
+                end == 6 || end == 16
+            else { throw DecodingFailure("the labels of a commit without that commit") }
+            return try readEnd(kind: end, labels: labels)
         case 7:
             return .drains(try readBucketID(), interval: try readVarying(), unit: try readVarying(upTo: .max - 1) + 1)
         case 8: return .setClock
@@ -244,6 +250,12 @@ extension ByteReader {
         case 14: return .giveUp(try readGivenUpTurn())
         default: throw DecodingFailure("an unknown operation \(kind) on accounts")
         }
+    }
+
+    private mutating func readEnd(kind: UInt8, labels: CallNote?) throws(DecodingFailure) -> AccountOperation {
+        .end(
+            reservation: try read(), actual: try ActualCosts(from: &self, isList: kind == 16),
+            id: try readBool() ? CallID(from: &self) : nil, labels: labels)
     }
 
     @inline(__always)

@@ -11,7 +11,7 @@ extension ByteWriter {
 
     /// Its time zone keeps only its name.
     package mutating func write(_ terms: KeyTerms) {
-        write(UInt8(terms.startDay ?? 0))
+        write(varying: Int64((terms.startDay ?? 0) + 32 * (terms.startMonth ?? 0)))
         write(terms.timeZone != nil)
         if let zone = terms.timeZone { write(zone.withoutOffsets) }
         write(plain: terms.quotas)
@@ -26,7 +26,8 @@ extension ByteReader {
 
     package mutating func readKeyTerms() throws(DecodingFailure) -> KeyTerms {
         var terms = KeyTerms()
-        if case let day = try readVarying(upTo: 31), day > 0 { terms.startDay = Int(day) }
+        let (month, day) = Int(try readVarying(upTo: 13 * 32 - 1)).quotientAndRemainder(dividingBy: 32)
+        (terms.startDay, terms.startMonth) = (day > 0 ? day : nil, month > 0 ? month : nil)
         if try readBool() { terms.timeZone = try readZone() }
         (terms.quotas, terms.credits) = (try readPlainQuotas(), try readVarying(upTo: Quota.maximumTokens))
         return terms

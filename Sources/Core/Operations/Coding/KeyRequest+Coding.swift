@@ -5,6 +5,13 @@ package import MillraceLimiterCore
 
 extension ByteWriter {
     package mutating func write(_ request: KeyRequest) {
+        guard !request.others.isEmpty else { return write(own: request) }
+        // No rule lacks a name.
+        write("")
+        write(each: [request] + request.others) { $0.write(own: $1) }
+    }
+
+    private mutating func write(own request: KeyRequest) {
         write(request.rule)
         write(request.plan ?? "")
         if let key = request.idempotencyKey {
@@ -50,6 +57,9 @@ extension ByteWriter {
         case .startDay(let day):
             write(UInt8(6))
             write(varying: Int64(day ?? 0))
+        case .startMonth(let month):
+            write(UInt8(26))
+            write(varying: Int64(month ?? 0))
         case .timeZone(let zone?) where zones[zone.name] == nil:
             zones[zone.name] = Int64(zones.count + 1)
             write(UInt8(7))
@@ -146,7 +156,19 @@ extension ByteWriter {
 
 extension ByteReader {
     package mutating func readKeyRequest() throws(DecodingFailure) -> KeyRequest {
-        let (rule, plan) = (try readString(limit: Rule.maximumNameLength), try readName())
+        if let rule = try readName() { return try readKeyRequest(ofRule: rule) }
+        let parts: [KeyRequest] = try readEach(limit: KeyRequest.maximumParts, bytesEach: 12) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> KeyRequest in
+            try reader.readKeyRequest(ofRule: reader.readString(limit: Rule.maximumNameLength))
+        }
+        guard parts.count > 1, case let whole = KeyRequest(together: parts), whole.others[...] == parts.dropFirst(),
+            whole.fault == nil
+        else { throw DecodingFailure("requests about keys that cannot go together") }
+        return whole
+    }
+
+    private mutating func readKeyRequest(ofRule rule: String) throws(DecodingFailure) -> KeyRequest {
+        let plan: String? = try readName()
         var (request, zones): (KeyRequest, [TimeZoneRules]) = (KeyRequest(rule: rule, items: [], plan: plan), [])
         var count: Int = try readCount(limit: KeyRequest.maximumItems, bytesEach: 4)
         if count == 0 {
@@ -200,6 +222,7 @@ extension ByteReader {
         case 23: return KeyRequest.Item(key: key, action: .thenSameWindow)
         case 24: return KeyRequest.Item(key: key, action: .cap(try readNumberOrNil().map { $0 - 1 }))
         case 25: return KeyRequest.Item(key: key, action: .replay(try LostLine(from: &self)))
+        case 26: return KeyRequest.Item(key: key, action: .startMonth(try readNumberOrNil().map { Int($0) }))
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }

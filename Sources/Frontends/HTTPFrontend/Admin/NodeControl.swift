@@ -58,6 +58,9 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// The last changes of the rules that this node knows, newest first. They may be outdated, like ``rules()``.
     func ruleChanges() async -> [PastRuleChange]
 
+    /// A key's last refusals at all nodes that answer at once, newest first. Their times count from 1970.
+    func refusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal]
+
     /// The last changes of keys that this node knows, newest first. They may be outdated, like ``rules()``.
     func keyChanges() async -> [PastKeyChange]
 

@@ -20,30 +20,43 @@ struct AcquireScanner {
     }
 
     /// Parses the body of a commit: `{"actual":812}`, or `{"actual":[812,24]}`. That of progress has another `field`.
-    static func scanActual(_ body: Span<UInt8>, field: StaticString = "actual") throws(ScanError) -> ActualCosts {
+    static func scanActual(_ body: Span<UInt8>, field: StaticString = "actual", takesLabels: Bool = false)
+        throws(ScanError) -> (costs: ActualCosts, labels: [CallNote.Label]?)
+    {
         var scanner = AcquireScanner()
+        var (costs, labels): (ActualCosts?, [CallNote.Label]??) = (nil, takesLabels ? nil : .some(nil))
         scanner.json.skipSpace(body)
         guard scanner.json.take(UInt8(ascii: "{"), body) else {
             throw scanner.json.error("expected a JSON object", body)
         }
-        scanner.json.skipSpace(body)
-        let start = scanner.json.offset
-        let name = try scanner.json.string(body, field: "name").string(in: body)
-        guard name == field.description else {
-            throw ScanError(
-                offset: start, message: "unknown field '\(String(name.prefix(40)))': use only '\(field)'")
-        }
-        scanner.json.skipSpace(body)
-        guard scanner.json.take(UInt8(ascii: ":"), body) else { throw scanner.json.error("expected ':'", body) }
-        scanner.json.skipSpace(body)
-        let actual: ActualCosts = try scanner.actualCosts(body, field: field)
-        scanner.json.skipSpace(body)
+        repeat {
+            scanner.json.skipSpace(body)
+            let start: Int = scanner.json.offset
+            let name: String = try scanner.json.string(body, field: "name").string(in: body)
+            guard name == field.description && costs == nil || name == "labels" && labels == nil else {
+                let known: String = "'\(field)'" + (takesLabels ? " and 'labels'" : "")
+                throw ScanError(
+                    offset: start, message: "unknown field '\(String(name.prefix(40)))': use only \(known), once")
+            }
+            scanner.json.skipSpace(body)
+            guard scanner.json.take(UInt8(ascii: ":"), body) else { throw scanner.json.error("expected ':'", body) }
+            scanner.json.skipSpace(body)
+            if name == "labels" {
+                labels = .some(try scanner.labels(body))
+            } else {
+                costs = try scanner.actualCosts(body, field: field)
+            }
+            scanner.json.skipSpace(body)
+        } while scanner.json.take(UInt8(ascii: ","), body)
         guard scanner.json.take(UInt8(ascii: "}"), body) else { throw scanner.json.error("expected '}'", body) }
         scanner.json.skipSpace(body)
         guard scanner.json.offset == body.count else {
             throw scanner.json.error("unexpected data after the object", body)
         }
-        return actual
+        guard let costs else {
+            throw ScanError(offset: scanner.json.offset, message: "the field '\(field)' is missing")
+        }
+        return (costs, labels ?? nil)
     }
 
     private init() {}

@@ -56,7 +56,7 @@ struct Reserver: Sendable {
 
     /// Notes how many tokens of a reservation were used so far.
     static func progress(_ id: String, _ body: ByteBuffer) throws(Problem) -> CheckedCall {
-        let used: ActualCosts = try costs(in: body, field: "used")
+        let used: ActualCosts = try costs(in: body, field: "used").costs
         return CheckedCall(Call(progressOf: try number(id), used: used)) { answer throws(Problem) in
             try reply(to: answer, progressOf: id, used: used)
         }
@@ -98,15 +98,21 @@ struct Reserver: Sendable {
 
     /// Ends a reservation of which `actual` tokens were used. The others go back.
     func commit(_ id: String, _ body: ByteBuffer, for head: some CallHead) throws(Problem) -> CheckedCall {
-        try settle(id, actual: Reserver.costs(in: body, field: "actual"), for: head)
+        let (actual, labels) = try Reserver.costs(in: body, field: "actual", takesLabels: true)
+        // The scanner has checked them.
+        return try settle(id, actual: actual, labels: labels.map { try! CallNote(ofCommit: $0) }, for: head)
     }
 
     /// It needs the log under any rule, so it uses an automatic id too.
-    func settle(_ id: String, actual: ActualCosts, for head: some CallHead) throws(Problem) -> CheckedCall {
+    func settle(_ id: String, actual: ActualCosts, labels: CallNote? = nil, for head: some CallHead) throws(Problem)
+        -> CheckedCall
+    {
         let invocation: Invocation? = try head.invocation(isUndoable: false)?.used(by: acquirer.path.directory) { _ in
             true
         }
-        return CheckedCall(Call(ending: try Reserver.number(id), actual: actual).made(by: invocation)) {
+        return CheckedCall(
+            Call(ending: try Reserver.number(id), actual: actual).made(by: invocation).relabelling(labels)
+        ) {
             answer throws(Problem) in try Reserver.reply(to: answer, endOf: id, actual: actual)
         }
     }
@@ -132,6 +138,10 @@ struct Reserver: Sendable {
             throw problem
         case .notOpen: throw Reserver.notOpen(id, since: joint.earlierEnd, billed: joint.billed)
         case .wrongLength(let permits): throw Reserver.wrongLength(actual, field: "actual", permits: permits)
+        case .tooManyLabels:
+            throw .malformed(
+                "with the reservation's own, the labels are more than \(CallNote.maximumLabels), or have more than "
+                    + "\(CallNote.maximumLabelBytes) bytes; it is still open", remedy: "commit with fewer labels")
         case nil:
             throw .unavailable(
                 "the cluster has not confirmed the end of the reservation",
@@ -144,8 +154,12 @@ struct Reserver: Sendable {
         return number
     }
 
-    private static func costs(in body: ByteBuffer, field: StaticString) throws(Problem) -> ActualCosts {
-        do { return try AcquireScanner.scanActual(body.readableBytesUInt8Span, field: field) } catch {
+    private static func costs(in body: ByteBuffer, field: StaticString, takesLabels: Bool = false) throws(Problem) -> (
+        costs: ActualCosts, labels: [CallNote.Label]?
+    ) {
+        do {
+            return try AcquireScanner.scanActual(body.readableBytesUInt8Span, field: field, takesLabels: takesLabels)
+        } catch {
             throw .malformed(
                 "body, byte \(error.offset): \(error.message)",
                 remedy: #"send JSON such as {"\#(field)":812}, or {"\#(field)":[812,24]} with a number for each permit"#

@@ -117,6 +117,7 @@ extension JournalLine.Terms.Term {
             return #""quota":[\#(quotas.map { text(TermsText.render($0)) }.joined(separator: ","))]"#
         case .cap(let tokens): return #""cap":\#(tokens?.description ?? "null")"#
         case .startDay(let day): return #""startDay":\#(day?.description ?? "null")"#
+        case .startMonth(let month): return #""startMonth":\#(month?.description ?? "null")"#
         case .timeZone(let name): return #""timeZone":\#(text(name))"#
         case .blockedUntil(let time): return #""blockedUntil":\#(text(time.map(TimeText.render)))"#
         }

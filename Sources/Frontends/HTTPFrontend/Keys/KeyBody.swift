@@ -101,19 +101,23 @@ enum KeyBody {
 
     /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
     private static let fields: [String] = [
-        "plan", "startDay", "timeZone", "quota", "cap", "newWindow", "until", "then", "thenNewWindow", "used",
+        "plan", "startMonth", "startDay", "timeZone", "quota", "cap", "newWindow", "until", "then", "thenNewWindow",
+        "used",
         "credits",
         "blockFor",
     ]
 
-    /// `zones` are those that the body has named so far. Finding one reads a file.
-    private static func actions(_ json: inout JSONScanner, _ body: Span<UInt8>, zones: inout [String: TimeZoneRules])
-        throws(ScanError) -> [KeyRequest.Action]
-    {
+    /// `zones` are those that the body has named so far. Finding one reads a file. `other` reads the fields `beside`
+    /// those of a change, and with those the list may be empty.
+    static func actions(
+        _ json: inout JSONScanner, _ body: Span<UInt8>, zones: inout [String: TimeZoneRules], beside: [String] = [],
+        other: (inout JSONScanner, Span<UInt8>, String) throws(ScanError) -> Void = { _, _, _ in }
+    ) throws(ScanError) -> [KeyRequest.Action] {
         var found: [String: [KeyRequest.Action]] = [:]
         var (until, then, thenNewWindow): (PlanEnd.Time??, String??, Bool?) = (nil, nil, nil)
-        try object(&json, body, fields: fields) {
+        try object(&json, body, fields: beside + fields) {
             (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
+            guard !beside.contains(name) else { return try other(&json, body, name) }
             switch name {
             case "used": found[name] = try usage(&json, body)
             case "newWindow": found[name] = try json.boolean(body, field: "newWindow") ? [.newWindow] : []
@@ -139,7 +143,7 @@ enum KeyBody {
                 isOfMeaning: true)
         }
         let actions: [KeyRequest.Action] = fields.flatMap { found[$0] ?? [] }
-        guard actions.isEmpty else { return actions }
+        guard actions.isEmpty, beside.isEmpty else { return actions }
         let name: String = found["newWindow"] == nil ? "thenNewWindow" : "newWindow"
         throw ScanError(offset: json.offset, message: #""\#(name)":false alone changes nothing"#, isOfMeaning: true)
     }
@@ -165,6 +169,8 @@ enum KeyBody {
         switch name {
         case "plan": return .plan(isNull ? nil : try json.string(body, field: "plan").string(in: body))
         case "startDay": return .startDay(isNull ? nil : Int(clamping: try json.integer(body, field: "startDay")))
+        case "startMonth":
+            return .startMonth(isNull ? nil : Int(clamping: try json.integer(body, field: "startMonth")))
         case "credits":
             if isNull { throw ScanError(offset: start, message: "field 'credits': write 0 to remove them") }
             return .setCredits(try json.integer(body, field: "credits"))

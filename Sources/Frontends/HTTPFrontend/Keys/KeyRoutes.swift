@@ -48,7 +48,11 @@ struct KeyRoutes: Sendable {
         case .done(let state?), .replayed(let state?):
             var status = KeyStatus(state)
             status.noteKeptTerms(after: actions)
-            if request.isReadOnly { status.key = await fingerprint(of: target.key, inRule: rule) }
+            if request.isReadOnly {
+                status.key = await fingerprint(of: target.key, inRule: rule)
+                let refusals: [PastRefusal] = await control.refusals(of: target.key, inRule: rule)
+                status.recentRefusals = refusals.isEmpty ? nil : refusals.map(KeyStatus.Refusal.init)
+            }
             status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
             return AdminRoutes.ok(encoding: status).marked(replayed: answer.isReplayed)
         case _ where request.isReadOnly:
@@ -75,6 +79,24 @@ struct KeyRoutes: Sendable {
         request.make(by: id)
         let answer: KeyAnswer = try await submit(request, by: caller)
         return AdminRoutes.ok(encoding: ["changed": keys]).marked(replayed: answer.isReplayed)
+    }
+
+    /// Answers `POST /v1/changes`.
+    func changeTogether(
+        _ query: [(name: String, value: String)], id: Invocation?, by caller: Caller,
+        body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        try caller.needSomeKeys()
+        guard query.isEmpty else { throw Problem.malformed("this path takes no query", remedy: "omit it") }
+        var request: KeyRequest = try Self.scan(
+            await body(ChangesBody.maximumBytes), like: ChangesBody.example, ChangesBody.request)
+        for part in request.parts {
+            try caller.need(.keys(prefix: part.rule))
+            try Self.check(key: part.items[0].key)
+        }
+        request.make(by: id)
+        let answer: KeyAnswer = try await submit(request, by: caller)
+        return AdminRoutes.ok(encoding: ["changed": request.parts.count]).marked(replayed: answer.isReplayed)
     }
 
     /// Answers `POST /v1/refund`.
@@ -131,7 +153,9 @@ struct KeyRoutes: Sendable {
 
     /// Returns only a success.
     func submit(_ request: KeyRequest, by caller: Caller) async throws(Problem) -> KeyAnswer {
-        guard Rule.isName(request.rule) else { throw .unknownRule(request.rule, near: []) }
+        if let wrong = request.parts.first(where: { !Rule.isName($0.rule) }) {
+            throw .unknownRule(wrong.rule, near: [])
+        }
         if let fault = request.fault { throw Self.refusal(fault) }
         let answer: KeyAnswer = await withCheckedContinuation { continuation in
             control.submit(request, by: caller.name) { continuation.resume(returning: $0) }
@@ -139,7 +163,12 @@ struct KeyRoutes: Sendable {
         switch answer {
         case .done, .replayed, .listed, .refunded: return answer
         case .conflict: throw .reusedKey
-        case .noSuchRule: throw await control.unknownRule(request.rule)
+        case .noSuchRule:
+            let rules: [VersionedRule] = await control.rules()
+            let unknown: [KeyRequest] = request.parts.filter { rules.place(ofRule: $0.rule) == nil }
+            // The keys of a deleted rule can be erased.
+            let blamed: KeyRequest? = unknown.first { $0.items.first?.action != .erase } ?? unknown.first
+            throw await control.unknownRule((blamed ?? request).rule)
         case .refused(let reason): throw Self.refusal(reason)
         case .unavailable(let reason): throw AdminRoutes.problem(ControlError(.unavailable, reason))
         case .unknown where request.isReadOnly:

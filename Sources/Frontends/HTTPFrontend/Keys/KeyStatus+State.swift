@@ -41,6 +41,7 @@ extension KeyStatus {
         thenNewWindow = state.planEnd?.beginsWindow == true ? true : nil
         blockedUntil = state.blockedUntil.map(TimeText.render)
         (credits, startDay, timeZone) = (state.terms.credits, state.terms.startDay, state.terms.timeZone?.name)
+        startMonth = state.terms.startMonth
         quota = state.terms.quotas.isEmpty ? nil : state.terms.quotas.map(TermsText.render)
     }
 
@@ -54,6 +55,21 @@ extension KeyStatus {
         }
         let kept: [String] = (quota == nil ? [] : ["quota"]) + (cap == nil ? [] : ["cap"])
         keptTerms = changesPlan && !kept.isEmpty ? kept : nil
+    }
+}
+
+extension KeyStatus.Refusal {
+    init(_ refusal: PastRefusal) {
+        let (limit, period): (String, Period?) =
+            switch refusal.cause {
+            case .rate: ("rate", nil)
+            case .block: ("block", nil)
+            case .room: ("room", nil)
+            case .quota(let period): ("quota", period)
+            }
+        // That is the second in which it has happened.
+        let at: String = TimeText.render(max(0, refusal.at.ns) / 1_000_000_000 * 1_000_000_000)
+        self.init(at: at, refusedBy: limit, per: period.map(QuotaText.render), cost: refusal.cost)
     }
 }
 
@@ -100,6 +116,7 @@ extension KeyHistory.Change {
         case .credit(let granted): (action, tokens) = ("credit", granted)
         case .setCredits(let credits): (action, tokens) = ("setCredits", credits)
         case .startDay(let day): (action, startDay) = ("startDay", day)
+        case .startMonth(let month): (action, startMonth) = ("startMonth", month)
         case .timeZone(let zone): (action, timeZone) = ("timeZone", zone?.name)
         case .quotas(let quotas): (action, quota) = ("quota", quotas.isEmpty ? nil : quotas.map(TermsText.render))
         case .used(let used, let period): (action, tokens, per) = ("used", used, period.map(QuotaText.render))

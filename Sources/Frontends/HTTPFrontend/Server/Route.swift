@@ -29,6 +29,7 @@ enum Route: String, CaseIterable {
     case queriedKeyReset = "/v1/key/reset"
     case queriedKeyGrant = "/v1/key/grant"
     case queriedKeyUsage = "/v1/key/usage"
+    case changes = "/v1/changes"
     case refund = "/v1/refund"
     case notices = "/v1/notices"
     case journal = "/v1/journal"
@@ -69,7 +70,7 @@ enum Route: String, CaseIterable {
     /// The methods that the path takes. HEAD is possible wherever GET is.
     var methods: [HTTPRequest.Method] {
         switch self {
-        case .batch: [.post]
+        case .batch, .changes: [.post]
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
             .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge, .replay, .queriedKeyReset,
             .queriedKeyGrant:

@@ -91,6 +91,8 @@ struct Router: Sendable {
         case .ruleKeys where method == .get, .usage, .keyUsage:
             if route != .keyUsage { await RequestMemory.current?.beginPage(in: lists) }
             return try await keys.list(route, rule: parameter, target, for: caller)
+        case .changes:
+            return try await keys.changeTogether(target.query, id: Invocation(of: head), by: caller, body: body)
         case .refund: return try await keys.refund(target.query, id: Invocation(of: head), by: caller, body: body)
         case .notices:
             return try await notices.respond(target.query, head, client: channel) { () throws(Problem) in

@@ -2,7 +2,9 @@ import MillraceLimiterCore
 
 /// Reads quotas, as `10000/month` or as `{tokens: 10000, per: month, timeZone: Europe/Berlin}`.
 extension RuleReader {
-    static let quotaFields: [String] = ["tokens", "per", "timeZone", "startDay", "aligned", "sliding", "countsRefused"]
+    static let quotaFields: [String] = [
+        "tokens", "per", "timeZone", "startDay", "startMonth", "aligned", "sliding", "countsRefused",
+    ]
 
     /// One quota or a list of them; nil after a problem. A plan's quotas get the time zone and the start day that they
     /// do not name from those of its `rule`.
@@ -64,7 +66,7 @@ extension RuleReader {
 
     // MARK: The period
 
-    /// What `per`, `timeZone`, `startDay`, `aligned` and `sliding` describe.
+    /// What `per`, `timeZone`, `startDay`, `startMonth`, `aligned` and `sliding` describe.
     private mutating func period(_ per: Document, _ fields: [String: Document], _ rule: [Quota], path: String)
         -> Period?
     {
@@ -79,7 +81,7 @@ extension RuleReader {
         guard let slides = flag(fields["sliding"], path: path, name: "quota.sliding") else { return nil }
         if slides { return sliding(period, per, fields, path: path) }
         guard let unit = period.unit else {
-            for name in ["timeZone", "startDay"] {
+            for name in ["timeZone", "startDay", "startMonth"] {
                 guard let field = fields[name] else { continue }
                 report(
                     field.position,
@@ -98,14 +100,15 @@ extension RuleReader {
         let inherited = InheritedCalendar(of: unit, from: rule)
         let zone: TimeZoneRules? = fields["timeZone"].map { timeZone($0, path: path) } ?? inherited.zone
         let day: Int? = fields["startDay"].map { startDay($0, of: unit, path: path) } ?? inherited.startDay
-        guard let zone, let day else { return nil }
-        return .calendar(unit, zone: zone, startDay: day)
+        let month: Int? = fields["startMonth"].map { startMonth($0, of: unit, path: path) } ?? inherited.startMonth
+        guard let zone, let day, let month else { return nil }
+        return .calendar(unit, zone: zone, startDay: day, startMonth: month)
     }
 
     private mutating func sliding(_ period: Period, _ per: Document, _ fields: [String: Document], path: String)
         -> Period?
     {
-        for name in ["timeZone", "startDay", "aligned"] {
+        for name in ["timeZone", "startDay", "startMonth", "aligned"] {
             guard let field = fields[name] else { continue }
             report(
                 field.position,
@@ -140,6 +143,14 @@ extension RuleReader {
         return nil
     }
 
+    private mutating func startMonth(_ node: Document, of unit: CalendarUnit, path: String) -> Int? {
+        if unit == .year, let month = node.scalar.flatMap(QuotaText.month) { return month }
+        let fault: String =
+            unit == .year ? "found \(node.summary); expected a month from 1 to 12" : "only years have one: omit it"
+        report(node.position, "\(path): field 'quota.startMonth': \(fault)")
+        return nil
+    }
+
     private mutating func startDay(_ node: Document, of unit: CalendarUnit, path: String) -> Int? {
         let word: String = node.scalar?.lowercased() ?? ""
         let expected: String
@@ -150,7 +161,7 @@ extension RuleReader {
                 return day + 1
             }
             expected = "a day from monday to sunday" + hint(word, among: QuotaText.weekdays)
-        case .month:
+        case .month, .year:
             if word == "last" { return 31 }
             if case .bare = node.content, let day = WholeNumber(word), !day.hasLeadingZero,
                 (1...31).contains(day.value)
@@ -158,8 +169,8 @@ extension RuleReader {
                 return Int(day.value)
             }
             expected = "a whole number from 1 to 31, without quotes: write 31 for the last day of each month"
-        case .minute, .hour, .day, .year:
-            report(node.position, "\(path): field 'quota.startDay': only weeks and months have a start day: omit it")
+        case .minute, .hour, .day:
+            report(node.position, "\(path): field 'quota.startDay': only weeks, months and years have one: omit it")
             return nil
         }
         report(node.position, "\(path): field 'quota.startDay': found \(node.summary); expected \(expected)")

@@ -39,7 +39,7 @@ extension RuleReader {
     }
 
     mutating func reportUnknown(_ entry: Document.Entry, in node: Document, path: String, known: [String]) {
-        if known.contains("quota"), ["timeZone", "startDay"].contains(entry.key) {
+        if known.contains("quota"), ["timeZone", "startDay", "startMonth"].contains(entry.key) {
             return report(
                 entry.position,
                 "\(path): field '\(entry.key)' belongs to a quota: write quota: {tokens: 10000, per: month, "

@@ -24,6 +24,19 @@ package enum QuotaText {
     /// The value of `per`, such as `month` or `15m`.
     package static func render(_ period: Period) -> String { period.unit?.name ?? DurationText.render(period.length) }
 
+    static let months: [String] = [
+        "january", "february", "march", "april", "may", "june", "july", "august", "september", "october", "november",
+        "december",
+    ]
+
+    /// The month with this number or English name, which may be cut after three letters; nil if there is none.
+    static func month(_ text: String) -> Int? {
+        let word: String = text.lowercased()
+        if let place = months.firstIndex(where: { word.count >= 3 && $0.hasPrefix(word) }) { return place + 1 }
+        return word.utf8.allSatisfy { (48...57).contains($0) }
+            ? Int(word).flatMap { (1...12).contains($0) ? $0 : nil } : nil
+    }
+
     /// The value of `overage`.
     static func render(overage: Int64) -> String { overage == Overage.unlimited ? "unlimited" : String(overage) }
 
@@ -32,9 +45,13 @@ package enum QuotaText {
     package static func render(_ quota: Quota) -> String {
         var details: [String] = []
         switch quota.period {
-        case .calendar(let unit, let zone, let day):
+        case .calendar(let unit, let zone, let day, let month):
             if zone != .utc { details.append(zone.name) }
-            if day != 1 { details.append(unit == .week ? "from \(weekdays[day - 1])" : "from day \(day)") }
+            if quota.period.isShiftedYear {
+                details.append("from \(day) \(months[month - 1])")
+            } else if day != 1 {
+                details.append(unit == .week ? "from \(weekdays[day - 1])" : "from day \(day)")
+            }
         case .aligned: details.append("aligned")
         case .sliding: details.append("sliding")
         case .duration: break

@@ -40,6 +40,11 @@ package enum TermsText {
             text, "a time zone such as Asia/Tokyo, UTC or UTC+05:30" + (near.map { ": did you mean '\($0)'?" } ?? ""))
     }
 
+    package static func startMonth(_ text: String) throws(Fault) -> Int {
+        guard let month = QuotaText.month(text) else { throw fault(text, "a month, from 1 to 12") }
+        return month
+    }
+
     package static func startDay(_ text: String) throws(Fault) -> Int {
         guard let day = text.lowercased() == "last" ? 31 : number(text), (1...31).contains(day) else {
             throw fault(text, "a day of the month, from 1 to 31")

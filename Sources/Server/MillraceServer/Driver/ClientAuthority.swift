@@ -17,11 +17,13 @@ enum ClientAuthority: Equatable {
             self = .refused(reason: "the node no longer knows the client's token: give the client a valid one")
             return
         }
-        let scope: Scope = .keys(prefix: request.rule)
-        let isAllowed: Bool = request.isReadOnly ? token.allowsShowingKeys(ofRule: request.rule) : token.allows(scope)
-        self =
-            isAllowed
-            ? .granted(author: token.name)
-            : .refused(reason: "the token '\(token.name)' does not have the scope '\(scope)': use one that has it")
+        let forbidden: KeyRequest? = request.parts.first { part in
+            !(part.isReadOnly ? token.allowsShowingKeys(ofRule: part.rule) : token.allows(.keys(prefix: part.rule)))
+        }
+        guard let scope = forbidden.map({ Scope.keys(prefix: $0.rule) }) else {
+            self = .granted(author: token.name)
+            return
+        }
+        self = .refused(reason: "the token '\(token.name)' does not have the scope '\(scope)': use one that has it")
     }
 }

@@ -98,6 +98,7 @@ final class NodeDriver: @unchecked Sendable {
     private var watchdog: DiskWatchdog
     private var observer: NodeObserver
     private var recorder: NodeRecorder
+    private var refusals = RefusalDesk()
     private var isDraining = false
     private var drained: EventLoopPromise<Void>?
     private var encoder: ImageEncoder
@@ -209,6 +210,7 @@ final class NodeDriver: @unchecked Sendable {
         for (_, promise) in changes { promise.succeed(.unknown) }
         changes = [:]
         slotCallers.stop(with: .unavailable(.timeout))
+        refusals.stop()
         keyCallers.stop(with: .unknown)
         journalCallers.stop(with: .unavailable(.timeout))
         // Another thread reports to this loop when it has encoded the state, so the loop must still run then.
@@ -260,6 +262,7 @@ final class NodeDriver: @unchecked Sendable {
         if runtime.hasReturnedTurns { path.wakeGivenUpTurns() }
         publishState(now)
         observer.tick(&runtime, log: wal, transport: transport, now: now)
+        refusals.tick(now: now)
         recorder.tick(transport, now: now)
     }
 
@@ -732,6 +735,20 @@ extension NodeDriver: KeyHandler {
         schedule { $0.keyRequests.append((request, origin, reply)) }
     }
 
+    /// A key's last refusals at all nodes, newest first, with times since 1970; none if the node has stopped.
+    func lastRefusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal] {
+        let answer: EventLoopFuture<[PastRefusal]> = loop.flatSubmit { [self] in
+            guard !isStopped else { return loop.makeSucceededFuture([]) }
+            let (promise, now) = (loop.makePromise(of: [PastRefusal].self), SystemClock.now())
+            let lead: Int64 = wallClock.now - now.ns
+            refusals.ask(about: key, inRule: rule, path: path, transport: transport, now: now) { found in
+                promise.succeed(found.map { $0.moved(by: lead) })
+            }
+            return promise.futureResult
+        }
+        return (try? await answer.get()) ?? []
+    }
+
     /// The last changes of keys, newest first; none if the node has stopped.
     func keyChanges() async -> [PastKeyChange] { (try? await withRuntime { runtime, _ in runtime.keyChanges }) ?? [] }
 }
@@ -739,6 +756,9 @@ extension NodeDriver: KeyHandler {
 extension NodeDriver: PeerTransportDelegate {
     func received(_ message: ArraySlice<UInt8>, from peer: NodeID) throws {
         if WatchMessage.isOne(message) { return try observer.receive(message, from: peer, now: SystemClock.now()) }
+        if RefusalMessage.isOne(message) {
+            return try refusals.receive(message, from: peer, path: path, transport: transport, now: SystemClock.now())
+        }
         if DemandNotice.isOne(message) { return try receive(notice: message, from: peer) }
         if RecordingMessage.isOne(message) { return try recorder.receive(message, from: peer, now: SystemClock.now()) }
         // The clock must be read after the bytes have arrived.

@@ -23,7 +23,7 @@ extension KeyCommand {
 
                   key            the key; of two columns, the one that is not 'plan'
                   plan           'Pro' means 'pro'; empty removes the stored plan
-                  startDay, timeZone, quota, cap
+                  startDay, startMonth, timeZone, quota, cap
                                  as for 'millrace key set'; empty removes the term
                   used, credits  replace what the key has; empty changes nothing
                   until          when the plan ends; empty or 'infinity' for never

@@ -38,12 +38,17 @@ extension KeyCommand {
         @Option(help: ArgumentHelp("In place of the credits that it has left.", valueName: "tokens"))
         var credits: String?
 
+        @OptionGroup var others: OtherKeys
         @OptionGroup var id: ChangeID
 
         func validate() throws { _ = try actions() }
 
         func run() async throws {
             let actions: [KeyRequest.Action] = try actions()
+            guard others.names.isEmpty else {
+                return try await others.change(
+                    with: subject, to: KeyTerm.json(actions), id: id, needsID: change.needsID, done: "set")
+            }
             let status: KeyStatus? = try await subject.change(
                 body: KeyTerm.json(actions), id: id, needsID: change.needsID, done: "set", actions: actions)
             guard let plan = subject.requestedPlan, status?.planStored != true || status?.plan != plan else { return }

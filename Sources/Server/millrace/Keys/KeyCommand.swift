@@ -206,6 +206,7 @@ struct KeyCommand: AsyncParsableCommand {
             discussion: """
                   millrace key plan api ann trial --until 14d --then pro
                   millrace key plan api ann pro --start-day 20 --new-window
+                  millrace key plan teams acme pro --also members:acme/ann --also members:acme/bob
 
                 The count of the key's window goes on, and what it has used so far is billed under the plan that has \
                 counted it. A key's own quota, cap, time zone and credits stay under any plan.
@@ -220,6 +221,7 @@ struct KeyCommand: AsyncParsableCommand {
         var remove: Bool = false
 
         @OptionGroup var change: PlanChange
+        @OptionGroup var others: OtherKeys
         @OptionGroup var id: ChangeID
 
         func validate() throws {
@@ -230,9 +232,11 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             let actions: [KeyRequest.Action] = try [.plan(name?.lowercased())] + change.actions()
-            try await subject.change(
-                body: KeyTerm.json(actions), id: id, needsID: change.needsID,
-                done: remove ? "plan removed" : "plan stored", actions: actions)
+            let (body, done): (String, String) = (KeyTerm.json(actions), remove ? "plan removed" : "plan stored")
+            guard others.names.isEmpty else {
+                return try await others.change(with: subject, to: body, id: id, needsID: change.needsID, done: done)
+            }
+            try await subject.change(body: body, id: id, needsID: change.needsID, done: done, actions: actions)
         }
     }
 
@@ -245,9 +249,14 @@ struct KeyCommand: AsyncParsableCommand {
                 """)
 
         @OptionGroup var subject: Subject
+        @OptionGroup var others: OtherKeys
         @OptionGroup var id: ChangeID
 
         func run() async throws {
+            guard others.names.isEmpty else {
+                return try await others.change(
+                    with: subject, to: #"{"erase":true}"#, id: id, needsID: false, done: "erased")
+            }
             try await withExitCodes {
                 try RulesCommand.checkName(subject.rule)
                 let before: KeyStatus? = await subject.look()

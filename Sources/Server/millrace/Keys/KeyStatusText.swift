@@ -41,7 +41,19 @@ enum KeyStatusText {
                 rows.append(["overage", number(overage) + allowed])
             }
         }
+        for (i, refusal) in (status.recentRefusals ?? []).enumerated() {
+            let text: String = "\(time(refusal.at)): \(count(refusal.cost, "token")), \(reason(for: refusal))"
+            rows.append([i == 0 ? "refused" : "", text])
+        }
         return TextTable(rows: rows).lines
+    }
+
+    private static func reason(for refusal: KeyStatus.Refusal) -> String {
+        switch refusal.refusedBy {
+        case "block": "while it was blocked"
+        case "room": "for lack of memory for new keys"
+        default: "by its \(refusal.refusedBy)" + (refusal.per.map { " per \($0)" } ?? "")
+        }
     }
 
     /// What a limit's usage includes, such as ` (20 from credits, 400 reserved)`.
@@ -96,8 +108,8 @@ enum KeyStatusText {
 
     private static func terms(of status: KeyStatus) -> [String] {
         (status.quota ?? []).map { "quota \($0)" }
-            + [status.cap.map { "cap \(number($0))" }, status.startDay.map { "from day \($0)" }, status.timeZone]
-            .compactMap(\.self)
+            + [status.cap.map { "cap \(number($0))" }, status.startDay.map { "from day \($0)" }].compactMap(\.self)
+            + [status.startMonth.map { "years from month \($0)" }, status.timeZone].compactMap(\.self)
     }
 
     static func lines(_ history: KeyHistory, top: Int) -> [String] {
@@ -132,6 +144,7 @@ enum KeyStatusText {
         case "credit": "granted \(count(change.tokens ?? 0, "credit"))"
         case "setCredits": "credits set to \(number(change.tokens ?? 0))"
         case "startDay": change.startDay.map { "start day \($0) set" } ?? "start day removed"
+        case "startMonth": change.startMonth.map { "start month \($0) set" } ?? "start month removed"
         case "timeZone": change.timeZone.map { "time zone \($0) set" } ?? "time zone removed"
         case "quota": change.quota.map { "quota \($0.joined(separator: " and ")) set" } ?? "own quota removed"
         case "cap": change.cap.map { "cap \(number($0)) set" } ?? "cap removed"

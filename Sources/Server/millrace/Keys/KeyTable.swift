@@ -20,7 +20,7 @@ struct KeyTable {
             guard let first = earlierSteps.first else { return [actions] }
             func choosesWindows(_ action: KeyRequest.Action) -> Bool {
                 switch action {
-                case .startDay, .timeZone, .quotas, .newWindow: true
+                case .startDay, .startMonth, .timeZone, .quotas, .newWindow: true
                 default: false
                 }
             }

@@ -5,7 +5,7 @@ import MillraceTerminalOutput
 
 /// What a key can have beside its plan: a column of `millrace key load`, and an option of `millrace key set`.
 enum KeyTerm: String, CaseIterable {
-    case startDay, timeZone, quota, cap, used, credits
+    case startMonth, startDay, timeZone, quota, cap, used, credits
 
     /// A heading without what separates its words, so that `start_day` and `start day` are `startday`.
     static func word(_ heading: String) -> String { heading.filter { !" _-".contains($0) } }
@@ -15,6 +15,7 @@ enum KeyTerm: String, CaseIterable {
         let isRemoved: Bool = text.isEmpty || text == "none"
         return switch self {
         case .startDay: [.startDay(isRemoved ? nil : try TermsText.startDay(text))]
+        case .startMonth: [.startMonth(isRemoved ? nil : try TermsText.startMonth(text))]
         case .timeZone: [.timeZone(isRemoved ? nil : try TermsText.timeZone(text))]
         case .quota: [.quotas(isRemoved ? [] : try TermsText.quotas(text))]
         case .cap: [.cap(isRemoved ? nil : try TermsText.cap(text))]
@@ -30,6 +31,7 @@ enum KeyTerm: String, CaseIterable {
             switch action {
             case .plan(let name): fields.append(#""plan":\#(name.map(RuleFile.quoted) ?? "null")"#)
             case .startDay(let day): fields.append(#""startDay":\#(day?.description ?? "null")"#)
+            case .startMonth(let month): fields.append(#""startMonth":\#(month?.description ?? "null")"#)
             case .timeZone(let zone): fields.append(#""timeZone":\#(zone.map { RuleFile.quoted($0.name) } ?? "null")"#)
             case .quotas([]): fields.append(#""quota":null"#)
             case .quotas(let quotas):
@@ -96,7 +98,9 @@ enum KeyTerm: String, CaseIterable {
         for action in actions {
             switch action {
             case .plan(let name): possible = plans.filter { $0.name == name }.map(\.periods)
-            case .startDay(.some): if let fault = lack(.calendar(.month)) { return fault }
+            case .startMonth(.some): if let fault = lack(.calendar(.year)) { return fault }
+            case .startDay(.some) where lack(.calendar(.year)) != nil:
+                if let fault = lack(.calendar(.month)) { return fault }
             case .timeZone(.some) where !plans.contains { $0.periods.contains { CalendarUnit(name: $0) != nil } }:
                 return "no quota of the rule follows the calendar: omit the time zone"
             case .quotas(let quotas) where !quotas.isEmpty:

@@ -35,6 +35,9 @@ struct PlanChange: ParsableArguments {
     @Option(help: ArgumentHelp("The day on which its months begin: 1 to 31.", valueName: "day"))
     var startDay: String?
 
+    @Option(help: ArgumentHelp("The month in which its years begin, on its start day: 1 to 12.", valueName: "month"))
+    var startMonth: String?
+
     @Flag(help: "End its open windows now, and begin whole ones. Their usage stays in the export.")
     var newWindow: Bool = false
 
@@ -50,6 +53,9 @@ struct PlanChange: ParsableArguments {
             throw ValidationError("\(option) needs the time of the change: add --until 14d, or --until windowEnd")
         }
         var actions: [KeyRequest.Action] = newWindow ? [.newWindow] : []
+        do { if let startMonth { actions += try KeyTerm.startMonth.actions(startMonth) } } catch {
+            throw ValidationError("--start-month: " + error.message.visible)
+        }
         do { if let startDay { actions += try KeyTerm.startDay.actions(startDay) } } catch {
             throw ValidationError("--start-day: " + error.message.visible)
         }

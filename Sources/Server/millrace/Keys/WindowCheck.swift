@@ -52,9 +52,15 @@ struct WindowCheck {
         var (day, zone): (Int?, TimeZoneRules?) = (nil, nil)
         for case .startDay(let given) in actions { day = given }
         for case .timeZone(let given) in actions { zone = given }
+        var month: Int? = day == nil ? nil : status.startMonth
+        for case .startMonth(let given) in actions { month = given }
         for limit in status.limits {
-            guard let unit = limit.per.flatMap(CalendarUnit.init(name:)), zone != nil || day != nil && unit == .month,
-                let end = Self.end(of: limit), !isBoundary(end, of: unit, day: unit == .month ? day : nil, in: zone)
+            guard let unit = limit.per.flatMap(CalendarUnit.init(name:)), let end = Self.end(of: limit) else {
+                continue
+            }
+            let ownMonth: Int? = unit == .year ? month : nil
+            let ownDay: Int? = unit == .month ? day : ownMonth.map { _ in day ?? status.startDay ?? 1 }
+            guard zone != nil || ownDay != nil, !isBoundary(end, of: unit, day: ownDay, month: ownMonth, in: zone)
             else { continue }
             return "the key's open window per \(unit.name) keeps its end, \(end.ISO8601Format()): the new start day "
                 + "or time zone applies from then on, unless you add --new-window"
@@ -63,14 +69,17 @@ struct WindowCheck {
     }
 
     /// Without a day or a zone, any will do: the rule has the missing one, and a token may not be allowed to read it.
-    private static func isBoundary(_ end: Date, of unit: CalendarUnit, day: Int?, in zone: TimeZoneRules?) -> Bool {
+    private static func isBoundary(_ end: Date, of unit: CalendarUnit, day: Int?, month: Int?, in zone: TimeZoneRules?)
+        -> Bool
+    {
         let second: Int64 = 1_000_000_000
         // Zones are up to 14 hours ahead of UTC, and up to 12 behind.
         let (ahead, behind): (Int64, Int64) = zone == nil ? (14 * 3_600 * second, 12 * 3_600 * second) : (0, 0)
         guard (86_400..<7e9).contains(end.timeIntervalSince1970) else { return true }
         let time: Int64 = Int64(end.timeIntervalSince1970) * second
         let period: Period = .calendar(
-            day == nil && unit.seconds > CalendarUnit.day.seconds ? .day : unit, zone: zone ?? .utc, startDay: day ?? 1)
+            day == nil && unit.seconds > CalendarUnit.day.seconds ? .day : unit, zone: zone ?? .utc, startDay: day ?? 1,
+            startMonth: month ?? 1)
         return period.end(ofWindowAt: time - behind - 1) <= time + ahead
     }
 
@@ -82,7 +91,7 @@ struct WindowCheck {
     private static func hasCalendar(_ actions: [KeyRequest.Action]) -> Bool {
         actions.contains {
             switch $0 {
-            case .startDay(.some), .timeZone(.some): true
+            case .startDay(.some), .startMonth(.some), .timeZone(.some): true
             default: false
             }
         }

@@ -1,0 +1,24 @@
+import MillraceJudge
+import MillraceLimiterCore
+
+/// The steps of an operator's request, one for each of its parts. All are checked before any is applied.
+struct ChangeSteps {
+    /// The first has the whole request, and remembers its idempotency key.
+    let all: [ChangeStep]
+
+    /// Nil if one of the rules does not exist.
+    init?(_ request: KeyRequest, by author: String = "", _ books: Books) {
+        all = ([request] + request.parts.dropFirst()).compactMap { ChangeStep($0, by: author, books) }
+        guard all.count == 1 + request.others.count else { return nil }
+    }
+
+    /// Nil if all changes can be made.
+    func refusal(_ books: Books) -> KeyAnswer? {
+        for (i, step) in all.enumerated() {
+            guard let refusal = step.refusal(books) else { continue }
+            guard all.count > 1, case .refused(let reason) = refusal else { return refusal }
+            return .refused("change \(i + 1): \(reason)")
+        }
+        return nil
+    }
+}
