@@ -117,6 +117,24 @@ struct PeriodTests {
         )
     }
 
+    @Test(
+        arguments: [
+            ("GMT", 3, 15, "2027-03-14T23:59:59Z", "2027-03-15T00:00:00Z"),
+            ("GMT", 3, 15, "2027-03-15T00:00:00Z", "2028-03-15T00:00:00Z"),
+            ("GMT", 2, 29, "2028-02-29T00:00:00Z", "2029-02-28T00:00:00Z"),
+            ("GMT", 2, 29, "2031-02-28T00:00:00Z", "2032-02-29T00:00:00Z"),
+            ("GMT", 2, 29, "2032-02-28T12:00:00Z", "2032-02-29T00:00:00Z"),
+            ("GMT", 12, 31, "1970-01-01T00:00:00Z", "1970-12-31T00:00:00Z"),
+            ("Europe/Berlin", 7, 1, "2027-01-01T00:00:00Z", "2027-06-30T22:00:00Z"),
+        ] as [(String, Int, Int, String, String)])
+    func aYearBeginsOnAnyDate(zone: String, month: Int, day: Int, from: String, to: String) throws {
+        let times: [Int64] = try [from, to].map {
+            Int64(try Date($0, strategy: .iso8601).timeIntervalSince1970) * second
+        }
+        let year: Period = try .calendar(.year, zone: Place(zone).rules, startDay: day, startMonth: month)
+        #expect(year.end(ofWindowAt: times[0]) == times[1])
+    }
+
     @Test func durationsBeginWithTheRequestUnlessTheyAreAligned() {
         #expect(Period.duration(10 * second).end(ofWindowAt: 23 * second) == 33 * second)
         #expect(Period.aligned(10 * second).end(ofWindowAt: 30 * second - 1) == 30 * second)

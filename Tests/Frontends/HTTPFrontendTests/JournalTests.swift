@@ -36,6 +36,22 @@ import Testing
         }
     }
 
+    @Test func aCommitsLabelsReplaceThoseOfTheSameName() async throws {
+        try await Till.run { (till) async throws in
+            let path: String = try await till.reserve(Till.call(9, #","labels":{"model":"large","app":"a"}"#), id: "e")
+            let seven: String = (1...7).map { #""n\#($0)":"v""# }.joined(separator: ",")
+            for wrong in [seven, seven + #","a":"v","b":"v""#, #""model":1"#] {
+                let answer: Answer = try await till.post(path + "/commit", #"{"actual":1,"labels":{\#(wrong)}}"#)
+                #expect(answer.status == 400 && answer.body.contains("label"), "\(answer)")
+            }
+            #expect(try await till.post(path + "/progress", #"{"used":1,"labels":{}}"#).status == 400)
+            #expect(try await till.post(path + "/commit", #"{"labels":{"model":"small"},"actual":9}"#).status == 200)
+            let lines: [JournalList.Line] = try await till.journal().lines
+            #expect(lines.map(\.kind) == ["break", "reserve", "commit"] && lines.last?.id == "e")
+            #expect(lines.last?.labels == ["model": "small", "app": "a"] && lines.last?.usedAfter == 9)
+        }
+    }
+
     @Test func textsStayText() async throws {
         let labels: String = #","labels":{"n\u0000":"\"\n\u009b\\xffé"}"#
         try await Till.run { (till) async throws in
