@@ -43,7 +43,7 @@ extension ReplicatedState {
 
     /// The same request, with fingerprints if its rule has secret keys, or had when it was deleted.
     package func named(_ request: KeyRequest) -> KeyRequest {
-        guard request.others.isEmpty else { return KeyRequest(together: request.parts.map(named)) }
+        guard request.others.isEmpty else { return KeyRequest(together: request.parts.map { named($0) }) }
         let rule: VersionedRule? =
             rules.place(ofRule: request.rule).map { rules[$0] } ?? deletedRule(named: request.rule)
         return rule.map { rules.hasSecretKeys($0.rule) } == true ? request.withFingerprints : request

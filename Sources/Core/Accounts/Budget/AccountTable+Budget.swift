@@ -57,9 +57,8 @@ extension AccountTable {
     /// About how many places a request takes for keys that are not known yet.
     package func places(forNewKeysOf request: KeyRequest) -> Int {
         let rule: UInt64 = hash(ofRule: request.rule)
-        var (places, named): (Int, Set<BucketID>) = (
-            request.others.reduce(0) { $0 + self.places(forNewKeysOf: $1) }, []
-        )
+        var places: Int = request.others.reduce(0) { $0 + self.places(forNewKeysOf: $1) }
+        var named: Set<BucketID> = []
         for item in request.items {
             let id: BucketID = books.now.account(of: item.key.span.bytes, rule: rule)
             guard item.action.places > 0, !knows(id) else { continue }
@@ -124,8 +123,7 @@ extension KeyRequest.Action {
     fileprivate var places: Int {
         switch self {
         case .plan(nil), .block(nil), .startDay(nil), .startMonth(nil), .timeZone(nil), .quotas([]), .setCredits(0),
-            .show, .reset,
-            .until(nil, _), .thenNewWindow, .thenSameWindow, .cap(nil), .credit(..<0), .refund, .erase:
+            .show, .reset, .until(nil, _), .thenNewWindow, .thenSameWindow, .cap(nil), .credit(..<0), .refund, .erase:
             0
         case .until, .plan, .block, .credit, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .cap: 1
         case .grant, .used, .newWindow, .replay: 2

@@ -131,8 +131,7 @@ extension KeyRequest.Action {
         switch self {
         case .grant, .credit, .refund, .newWindow, .replay: true
         case .show, .reset, .block, .plan, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .used, .until,
-            .thenNewWindow,
-            .thenSameWindow, .cap, .erase:
+            .thenNewWindow, .thenSameWindow, .cap, .erase:
             false
         }
     }
@@ -144,8 +143,7 @@ extension KeyRequest.Action {
         case .erase: .erase
         case .replay: .replay
         case .show, .reset, .block, .plan, .grant, .startDay, .startMonth, .timeZone, .quotas, .used, .until,
-            .thenNewWindow,
-            .thenSameWindow, .cap, .newWindow:
+            .thenNewWindow, .thenSameWindow, .cap, .newWindow:
             .set
         }
     }

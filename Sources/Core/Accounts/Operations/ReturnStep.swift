@@ -46,11 +46,8 @@ enum ReturnStep {
     /// actual cost, since an entry has room for one result.
     static func end(
         reservation id: UInt64, actual: ActualCosts, labels: CallNote?, once call: CallID?, drift: DriftBound,
-        _ books: inout Books,
-        _ calls: inout CallMemory
-    )
-        -> AccountOutcome
-    {
+        _ books: inout Books, _ calls: inout CallMemory
+    ) -> AccountOutcome {
         guard let call else {
             return end(reservation: id, actual: actual, labels: labels, drift: drift, &books, &calls)
         }

@@ -102,8 +102,7 @@ enum KeyBody {
     /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
     private static let fields: [String] = [
         "plan", "startMonth", "startDay", "timeZone", "quota", "cap", "newWindow", "until", "then", "thenNewWindow",
-        "used",
-        "credits",
+        "used", "credits",
         "blockFor",
     ]
 
