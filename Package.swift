@@ -112,14 +112,16 @@ let sources: [Target] = [
     library("Sources/Cluster/Observations", "MillraceLimiterCore"),
     library("Sources/Cluster/DataPlaneShares", "MillraceLimiterCore"),
 
+    library("Sources/Platform/SystemCalls"),
     .target(name: "CMillraceResolver", path: "Sources/Platform/CResolver", linkerSettings: [.linkedLibrary("resolv")]),
-    library("Sources/Platform/Discovery", "MillraceBasics", "CMillraceResolver", logging, nioCore),
-    library("Sources/Platform/SystemTime", "MillraceLimiterCore"),
+    library(
+        "Sources/Platform/Discovery", "MillraceBasics", "CMillraceResolver", "MillraceSystemCalls", logging, nioCore),
+    library("Sources/Platform/SystemTime", "MillraceLimiterCore", "MillraceSystemCalls"),
     library("Sources/Platform/Wire", "MillraceBasics", nioCore),
-    library("Sources/Platform/Connections", "MillraceLimiterCore", "MillraceWire", heap),
+    library("Sources/Platform/Connections", "MillraceLimiterCore", "MillraceSystemCalls", "MillraceWire", heap),
     library("Sources/Platform/PeerTransport", "MillraceConnections", logging, nioPosix),
     library("Sources/Platform/PeerSecurity", "MillracePeerTransport", asn1, crypto, nioSSL, x509),
-    library("Sources/Platform/WriteAheadLog", "Raft"),
+    library("Sources/Platform/WriteAheadLog", "Raft", "MillraceSystemCalls"),
 
     library(
         "Sources/Client/MillraceClient", "MillraceDiscovery", "MillraceHolders", "MillraceSystemTime", "MillraceWire",

@@ -55,14 +55,37 @@ import Testing
 
     @Test func anApplicationBuildsOnlyWhatTheClientNeeds() {
         let ours = Self.client.filter { Self.groups[$0] != nil && Self.groups[$0] != "Client" }
-        #expect(ours == ["Basics", "Discovery", "Holders", "LimiterCore", "Operations", "Slots", "SystemTime", "Wire"])
+        let needed: Set<Substring> = [
+            "Basics", "Discovery", "Holders", "LimiterCore", "Operations", "Slots", "SystemCalls", "SystemTime", "Wire",
+        ]
+        #expect(ours == needed)
+    }
+
+    /// The files of `Sources` and `Simulations`, except for the module that has what differs between systems.
+    private static let portable: [SourceFile] = SourceFile.all.filter {
+        !$0.path.hasPrefix("Tests/") && !$0.path.hasPrefix("Sources/Platform/SystemCalls/")
     }
 
     /// The tests run on Linux with Glibc, where the compiler would not notice.
-    @Test func theClientImportsTheCLibraryOfEachPlatform() {
-        let files = SourceFile.ofProduct.filter { Self.client.contains($0.target) && $0.imports.contains("Glibc") }
-        #expect(!files.isEmpty)
-        for file in files { #expect(Set(file.imports).isSuperset(of: ["Darwin", "Musl"]), "\(file.path)") }
+    @Test func onlySystemCallsImportsTheCLibrary() {
+        let libraries: Set<Substring> = ["Darwin", "Glibc", "Musl"]
+        #expect(Self.imports["SystemCalls"] == libraries)
+        for file in Self.portable {
+            #expect(libraries.isDisjoint(with: file.imports), "\(file.path) must import MillraceSystemCalls instead")
+        }
+    }
+
+    /// Foundation exports the C library too, so a file can use these without importing it.
+    @Test func onlySystemCallsUsesWhatDiffersOnAMac() {
+        let differing: [String] = [
+            "fsync(", "fdatasync(", "fallocate(", "SOCK_STREAM", "SOCK_DGRAM", "SOCK_CLOEXEC", "RLIMIT_", "RUSAGE_",
+            ".st_ctim", ".st_mtim", "os(Linux)", "canImport(Glibc)",
+        ]
+        for file in Self.portable {
+            for line in file.lines where differing.contains(where: line.has) {
+                #expect(line.isComment, "\(file.path) must leave this to MillraceSystemCalls: \(line)")
+            }
+        }
     }
 
     @Test func decidingCodeReadsNoClockAndDrawsNoChance() {

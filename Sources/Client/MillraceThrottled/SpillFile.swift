@@ -1,10 +1,4 @@
-#if canImport(Darwin)
-    import Darwin
-#elseif canImport(Musl)
-    import Musl
-#else
-    import Glibc
-#endif
+import MillraceSystemCalls
 
 /// The part of a queue that is on disk: a file of records, read from the front.
 ///

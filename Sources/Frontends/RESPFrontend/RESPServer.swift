@@ -3,18 +3,11 @@ package import MillraceAccounts
 import MillraceConnections
 package import MillraceLimiterCore
 package import MillraceSlots
+import MillraceSystemCalls
 package import NIOCore
 import NIOPosix
 public import ServiceLifecycle
 import Synchronization
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// The server for Redis clients.
 ///

@@ -1,12 +1,5 @@
+import MillraceSystemCalls
 import NIOCore
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// What an operator can do if a server cannot listen. `option` is the command-line option for its address.
 public func listeningRemedy(for error: any Error, option: String) -> String {

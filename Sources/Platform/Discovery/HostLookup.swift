@@ -1,10 +1,4 @@
-#if canImport(Darwin)
-    import Darwin
-#elseif canImport(Musl)
-    import Musl
-#else
-    import Glibc
-#endif
+import MillraceSystemCalls
 
 /// The system's resolver.
 package enum HostLookup {

@@ -1,12 +1,5 @@
 import MillraceBasics
-
-#if canImport(Darwin)
-    import Darwin
-#elseif canImport(Musl)
-    import Musl
-#else
-    import Glibc
-#endif
+import MillraceSystemCalls
 
 /// The file of ``NodeSource/file(_:)``.
 enum NodeFile {

@@ -1,14 +1,7 @@
 package import MillraceBasics
+import MillraceSystemCalls
 import NIOCore
 import NIOPosix
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 // Notices at once that a peer's process has ended. The kernel then closes its connections and refuses new ones.
 

@@ -1,13 +1,6 @@
 import MillraceBasics
+import MillraceSystemCalls
 import NIOCore
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 extension PeerTransport {
     /// The options of every connection's socket.
@@ -17,18 +10,9 @@ extension PeerTransport {
             (.tcpOption(.tcp_nodelay), 1),
             (.socketOption(.so_keepalive), 1),
         ]
-        #if os(Linux)
-            let limit = configuration.unacknowledgedTimeout
-            let seconds = max(2, Int(limit.components.seconds))
-            let idle = seconds / 2
-            options += [
-                (.tcpOption(.init(rawValue: TCP_USER_TIMEOUT)), Int(limit / .milliseconds(1))),
-                (.tcpOption(.init(rawValue: TCP_KEEPIDLE)), idle),
-                (.tcpOption(.init(rawValue: TCP_KEEPINTVL)), 1),
-                // The kernel accepts at most 127.
-                (.tcpOption(.init(rawValue: TCP_KEEPCNT)), min(127, seconds - idle)),
-            ]
-        #endif
+        for (name, value) in SocketCalls.options(givingUpAfter: configuration.unacknowledgedTimeout) {
+            options.append((.tcpOption(.init(rawValue: name)), SocketOptionValue(value)))
+        }
         return options
     }
 
@@ -38,13 +22,9 @@ extension PeerTransport {
     /// default that takes at least 200 ms, and the time doubles with each attempt. It can be longer than an election
     /// timeout.
     static func hastenRetransmission(_ channel: any Channel) {
-        #if os(Linux)
-            // Some C libraries lack the names: TCP_RTO_MAX_MS, TCP_RTO_MIN_US and TCP_DELACK_MAX_US. The last one makes
-            // acknowledgements arrive before the first retransmission.
-            for (option, value) in [(44, 1_000), (45, 20_000), (46, 10_000)] as [(CInt, SocketOptionValue)] {
-                try? channel.syncOptions?.setOption(.tcpOption(.init(rawValue: option)), value: value)
-            }
-        #endif
+        for (name, value) in SocketCalls.fastRetransmission {
+            try? channel.syncOptions?.setOption(.tcpOption(.init(rawValue: name)), value: SocketOptionValue(value))
+        }
     }
 }
 

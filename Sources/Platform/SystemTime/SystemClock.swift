@@ -1,13 +1,6 @@
 public import MillraceLimiterCore
+import MillraceSystemCalls
 import Synchronization
-
-#if canImport(Darwin)
-    import Darwin
-#elseif canImport(Musl)
-    import Musl
-#else
-    import Glibc
-#endif
 
 /// This machine's clock as Millrace needs it (design, section 4).
 ///

@@ -1,4 +1,4 @@
-import Glibc
+import MillraceSystemCalls
 import Synchronization
 
 /// A folder on a real disk, locked for this process.
@@ -39,11 +39,11 @@ public final class FileDisk: Disk {
         self.path = path
         access = onlyReads ? O_RDONLY : O_RDWR
         try Self.makeDirectory(path)
-        let directory = Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        let directory = MillraceSystemCalls.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard directory >= 0 else { throw Self.error("opening the folder", path) }
         guard flock(directory, LOCK_EX | LOCK_NB) == 0 else {
             let cause = errno
-            _ = Glibc.close(directory)
+            _ = MillraceSystemCalls.close(directory)
             if cause == EWOULDBLOCK {
                 throw DiskError(
                     code: .locked, operation: "locking the data folder", directory: path,
@@ -72,7 +72,7 @@ public final class FileDisk: Disk {
         let descriptor = try openFile(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard let stream = fdopendir(descriptor) else {
             let cause = errno
-            _ = Glibc.close(descriptor)
+            _ = MillraceSystemCalls.close(descriptor)
             throw Self.error("listing the files", path, errno: cause)
         }
         defer { closedir(stream) }
@@ -140,11 +140,11 @@ public final class FileDisk: Disk {
         guard failed == 0 else { throw Self.error("writing \(file)", path, errno: failed) }
     }
 
-    /// Makes everything written to the file durable (`fdatasync`).
+    /// Makes everything written to the file durable (`fdatasync` on Linux, `F_FULLFSYNC` on macOS).
     public func sync(_ file: String) throws(DiskError) {
         let descriptor = try descriptor(file, create: false)
         // Only an interrupted call is repeated: after a real error the system may have dropped what it failed to write.
-        while fdatasync(descriptor) != 0 {
+        while DiskCalls.syncData(descriptor) != 0 {
             guard errno == EINTR else { throw error("syncing \(file)") }
         }
     }
@@ -176,7 +176,7 @@ public final class FileDisk: Disk {
                 _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
                 state.reserve.append(descriptor)
             } else {
-                _ = Glibc.close(descriptor)
+                _ = MillraceSystemCalls.close(descriptor)
             }
         }
     }
@@ -186,13 +186,13 @@ public final class FileDisk: Disk {
         removed.freeAll()
         state.withLock { state in
             guard state.directory >= 0 else { return }
-            for descriptor in state.open.values { _ = Glibc.close(descriptor) }
-            for descriptor in state.reserve { _ = Glibc.close(descriptor) }
+            for descriptor in state.open.values { _ = MillraceSystemCalls.close(descriptor) }
+            for descriptor in state.reserve { _ = MillraceSystemCalls.close(descriptor) }
             state.open = [:]
             state.reserve = []
             // A child process that is just being started has a copy of the descriptor, which would keep the lock.
             _ = flock(state.directory, LOCK_UN)
-            _ = Glibc.close(state.directory)
+            _ = MillraceSystemCalls.close(state.directory)
             state.directory = -1
         }
     }
@@ -223,7 +223,7 @@ public final class FileDisk: Disk {
             let cause = errno
             guard cause == EMFILE || cause == ENFILE else { throw Self.error("opening \(file)", path, errno: cause) }
             if let reserved = state.withLock({ $0.reserve.popLast() }) {
-                _ = Glibc.close(reserved)
+                _ = MillraceSystemCalls.close(reserved)
             } else if ContinuousClock.now < deadline {
                 usleep(Self.descriptorPollMicroseconds)
             } else {
@@ -233,17 +233,17 @@ public final class FileDisk: Disk {
     }
 
     private func syncDirectory() throws(DiskError) {
-        let failed = state.withLock { state in fsync(state.directory) == 0 ? 0 : errno }
+        let failed = state.withLock { state in DiskCalls.sync(state.directory) == 0 ? 0 : errno }
         guard failed == 0 else { throw Self.error("syncing the folder", path, errno: failed) }
     }
 
     /// Creates the folder and its missing parents. Syncs each parent, so that the new folder survives a crash.
     private static func makeDirectory(_ path: String, makesParents: Bool = true) throws(DiskError) {
         if mkdir(path, 0o700) == 0 {
-            let parent = Glibc.open(self.parent(of: path), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+            let parent = MillraceSystemCalls.open(self.parent(of: path), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
             guard parent >= 0 else { throw error("making the folder", path) }
-            defer { _ = Glibc.close(parent) }
-            guard fsync(parent) == 0 else { throw error("making the folder", path) }
+            defer { _ = MillraceSystemCalls.close(parent) }
+            guard DiskCalls.sync(parent) == 0 else { throw error("making the folder", path) }
         } else if errno == ENOENT, makesParents, parent(of: path) != path {
             try makeDirectory(parent(of: path))
             // The parent may exist and still take no folder, for example if it is a link to nothing.

@@ -1,4 +1,4 @@
-import Glibc
+import MillraceSystemCalls
 
 /// A value behind a lock. Threads can wait until it changes.
 ///

@@ -1,4 +1,4 @@
-import Glibc
+import MillraceSystemCalls
 import Synchronization
 
 /// Frees the space of large files that were removed, piece by piece, on a thread of its own.
@@ -62,16 +62,10 @@ final class RemovedFiles: Sendable {
         }
     }
 
-    /// The size of a file; 0 if it has another name or is open elsewhere, as when somebody copies the folder.
+    /// The size of a file; 0 if it has another name or may be open elsewhere, as when somebody copies the folder.
     private static func sizeIfUnused(_ descriptor: CInt) -> off_t {
-        // Swift's Glibc module lacks these commands.
-        let (setSignal, setLease): (CInt, CInt) = (10, 1_024)
         var status: stat = stat()
-        // Only the sole user of a file gets a lease for writing. The default signal of a lease would end the process.
-        guard fstat(descriptor, &status) == 0, status.st_nlink == 0, fcntl(descriptor, setSignal, SIGURG) == 0,
-            fcntl(descriptor, setLease, F_WRLCK) == 0
-        else { return 0 }
-        _ = fcntl(descriptor, setLease, F_UNLCK)
+        guard fstat(descriptor, &status) == 0, status.st_nlink == 0, DiskCalls.isOnlyUser(descriptor) else { return 0 }
         return status.st_size
     }
 }

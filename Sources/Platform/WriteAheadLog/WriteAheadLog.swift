@@ -1,4 +1,4 @@
-import Glibc
+import MillraceSystemCalls
 public import Raft
 
 /// The log of one node, with a thread of its own.

@@ -1,6 +1,6 @@
-import Glibc
 import Logging
 import MillraceBasics
+import MillraceSystemCalls
 import NIOCore
 
 /// Where a node binds its ports.

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import MillraceCommandLineSupport
 import MillraceServer
+import MillraceSystemCalls
 
 /// The command line; `millrace help` explains it.
 @main
@@ -39,7 +40,7 @@ struct Millrace: AsyncParsableCommand {
         ])
 
     static func main() async {
-        ProcessLimits.spareAddressSpace()
+        ProcessResources.spareAddressSpace()
         let arguments: [String] = Array(programArguments.dropFirst())
         if let unknown = UnknownCommand(arguments, of: Millrace.self) {
             exit(withError: ValidationError(unknown.description))

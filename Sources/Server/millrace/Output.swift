@@ -1,5 +1,6 @@
 import Foundation
 import MillraceServer
+import MillraceSystemCalls
 
 /// Writes to the standard output. A full disk must not leave half an export without an error.
 func writeOutput(_ data: Data) throws(StartFailure) {
@@ -12,6 +13,6 @@ func writeOutput(_ data: Data) throws(StartFailure) {
 /// Waits until the standard output is on the disk, if it is a file.
 func syncOutput() throws(StartFailure) {
     // Pipes and terminals have nothing to sync.
-    guard fsync(STDOUT_FILENO) != 0, case let code = errno, code != EINVAL, code != EROFS else { return }
+    guard DiskCalls.sync(STDOUT_FILENO) != 0, case let code = errno, code != EINVAL, code != EROFS else { return }
     throw StartFailure(.failed, "the output may be incomplete: \(String(cString: strerror(code)))")
 }

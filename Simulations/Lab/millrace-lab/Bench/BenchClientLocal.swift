@@ -1,6 +1,5 @@
 import CMillraceTableWalk
 import Foundation
-import Glibc
 import Logging
 import MillraceBasics
 import MillraceClient
@@ -124,9 +123,9 @@ struct BenchClientLocal {
                 // Both threads start together, so that they compete.
                 started.add(1, ordering: .sequentiallyConsistent)
                 while started.load(ordering: .sequentiallyConsistent) < threads {}
-                let start = threadTime()
+                let start = table_walk_thread_ns()
                 body(thread, operations)
-                let time = Double(threadTime() - start) / Double(operations)
+                let time = Double(table_walk_thread_ns() - start) / Double(operations)
                 times.withLock { $0.append(time) }
                 done.leave()
             }
@@ -136,12 +135,6 @@ struct BenchClientLocal {
         }
         done.wait()
         return times.withLock { $0.max()! }
-    }
-
-    private static func threadTime() -> Int64 {
-        var time = timespec()
-        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
-        return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
     }
 
     /// The reference: one clock reading, one uncontended lock and the keyed hash. For many keys, it is the keyed hash,

@@ -4,6 +4,7 @@ import MillraceBasics
 import MillraceCommandLineSupport
 import MillraceLimiterCore
 import MillraceServer
+import MillraceSystemCalls
 import NIOCore
 import NIOPosix
 
@@ -316,8 +317,7 @@ struct Bench: AsyncParsableCommand {
         }
 
         private func cpuSeconds() -> Double {
-            var usage = rusage()
-            getrusage(__rusage_who_t(RUSAGE_SELF.rawValue), &usage)
+            let usage: rusage = ProcessResources.usage()
             func seconds(_ time: timeval) -> Double { Double(time.tv_sec) + Double(time.tv_usec) / 1e6 }
             return seconds(usage.ru_utime) + seconds(usage.ru_stime)
         }

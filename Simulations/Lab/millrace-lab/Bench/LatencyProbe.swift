@@ -1,4 +1,5 @@
 import Foundation
+import MillraceSystemCalls
 
 /// Measures the latency of one request at a time, with one blocking connection.
 struct LatencyProbe: ~Copyable {
@@ -6,7 +7,7 @@ struct LatencyProbe: ~Copyable {
 
     /// A read fails after `patience` seconds without data.
     init(port: Int, patience: Int = 5) throws {
-        descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        descriptor = socket(AF_INET, SocketCalls.streamType, 0)
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
         address.sin_port = in_port_t(port).bigEndian

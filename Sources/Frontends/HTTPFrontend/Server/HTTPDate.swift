@@ -1,12 +1,5 @@
+import MillraceSystemCalls
 import Synchronization
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// The value of the `Date` header field (RFC 9110, section 5.6.7). It is formatted once a second.
 final class HTTPDate: Sendable {

@@ -5,17 +5,10 @@ public import MillraceAccessTokens
 import MillraceBasics
 public import MillraceConnections
 public import MillraceLimiterCore
+import MillraceSystemCalls
 public import NIOCore
 public import NIOPosix
 public import ServiceLifecycle
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// The HTTP server of a node: requests for tokens, rules, health and metrics. It is based on Hummingbird's HTTP/1.1
 /// server.

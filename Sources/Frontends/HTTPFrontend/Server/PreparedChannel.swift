@@ -1,6 +1,7 @@
 import HummingbirdCore
 import Logging
 import MillraceConnections
+import MillraceSystemCalls
 import NIOCore
 import NIOHTTP1
 
@@ -48,10 +49,8 @@ struct PreparedChannel: ServerChildChannel {
         try ReadBuffers.use(for: channel, keptBytes: 64)
         let unsent = Self.maximumUnsentBytes
         try channel.syncOptions?.setOption(.writeBufferWaterMark, value: .init(low: unsent / 2, high: unsent))
-        #if os(Linux)
-            // TCP_NOTSENT_LOWAT. Without it, the kernel takes megabytes of answers for a client that reads none.
-            try? channel.syncOptions?.setOption(.tcpOption(.init(rawValue: 25)), value: .init(unsent))
-        #endif
+        // Without this, the kernel takes megabytes of answers for a client that reads none.
+        try? channel.syncOptions?.setOption(.tcpOption(.init(rawValue: TCP_NOTSENT_LOWAT)), value: .init(unsent))
     }
 
     func handle(value: HTTP1Channel.Value, logger: Logger) async {

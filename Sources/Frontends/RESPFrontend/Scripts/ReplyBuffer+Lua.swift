@@ -1,12 +1,5 @@
 import MillraceAccounts
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
+import MillraceSystemCalls
 
 /// Values as Redis passes them on from Lua.
 extension ReplyBuffer {

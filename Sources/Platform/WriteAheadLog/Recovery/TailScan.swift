@@ -1,5 +1,5 @@
-import Glibc
 import MillraceBasics
+import MillraceSystemCalls
 
 /// What is in a segment after the position where reading stopped.
 package struct TailScan: Equatable, Sendable {

@@ -1,8 +1,8 @@
 import Dispatch
-import Glibc
 import Logging
 import MillraceBasics
 import MillraceNodeRuntime
+import MillraceSystemCalls
 import Synchronization
 import WriteAheadLog
 
@@ -89,8 +89,8 @@ final class AxesFile: Sendable {
         let written: Int = write(file, bytes, bytes.count)
         // A write to a file ends early only if the disk is full.
         guard written == bytes.count else { throw written < 0 ? SmallFile.Failure() : SmallFile.Failure(code: ENOSPC) }
-        guard fsync(file) == 0, renameat(folder, AxesFile.unfinishedName, folder, AxesFile.name) == 0,
-            fsync(folder) == 0
+        guard DiskCalls.sync(file) == 0, renameat(folder, AxesFile.unfinishedName, folder, AxesFile.name) == 0,
+            DiskCalls.sync(folder) == 0
         else { throw SmallFile.Failure() }
     }
 }

@@ -1,4 +1,4 @@
-import Glibc
+import MillraceSystemCalls
 import Synchronization
 
 /// The space on the disk of the data folder, for health and the metrics. They read the last figures, so they never wait
@@ -34,9 +34,6 @@ final class DiskSpace: FileWatcher {
     }
 
     private func measure() -> Figures? {
-        var disk: statvfs = statvfs()
-        guard statvfs(folder, &disk) == 0 else { return nil }
-        let block = UInt64(disk.f_frsize)
-        return Figures(free: UInt64(disk.f_bavail) &* block, size: UInt64(disk.f_blocks) &* block)
+        DiskCalls.space(at: folder).map { Figures(free: $0.free, size: $0.size) }
     }
 }

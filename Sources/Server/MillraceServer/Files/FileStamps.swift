@@ -1,4 +1,5 @@
 import Foundation
+import MillraceSystemCalls
 
 /// What the system says about some files and folders, and about what is in them. It changes whenever one of them does,
 /// and is much cheaper than reading them.
@@ -18,9 +19,10 @@ struct FileStamps: Equatable, Sendable {
         var file: stat = stat()
         guard stamps.count < Self.maximumFiles, depth < Self.maximumDepth, stat(path, &file) == 0 else { return }
         guard file.st_mode & S_IFMT == S_IFDIR else {
+            let changed: timespec = DiskCalls.changeTime(of: file)
             stamps[path] = [
-                Int64(truncatingIfNeeded: file.st_ino), Int64(file.st_size), Int64(file.st_ctim.tv_sec),
-                Int64(file.st_ctim.tv_nsec),
+                Int64(truncatingIfNeeded: file.st_ino), Int64(file.st_size), Int64(changed.tv_sec),
+                Int64(changed.tv_nsec),
             ]
             return
         }

@@ -1,5 +1,6 @@
 import Foundation
 import MillraceRuleFiles
+import MillraceSystemCalls
 import Raft
 
 /// A checksum of the rules files that a node has dealt with, in its data folder.

@@ -1,4 +1,5 @@
-import Glibc
+import MillraceSystemCalls
+import NIOCore
 
 /// The memory that this process may use: that of the machine, or less if a control group or `ulimit` limits it.
 enum AvailableMemory {
@@ -6,7 +7,9 @@ enum AvailableMemory {
     static let bytes: Int = {
         let machine: Int = sysconf(CInt(_SC_PHYS_PAGES)) * sysconf(CInt(_SC_PAGESIZE))
         let group: Int = limitOfControlGroups(reading: SmallFile.text) ?? .max
-        return min(machine > 0 ? machine : .max, group, ProcessLimits.room() ?? .max)
+        // The event loops, the pool for snapshots, and Swift's own threads can each have one thread for each core.
+        let room: Int = ProcessResources.room(besideThreads: 3 * System.coreCount + 4) ?? .max
+        return min(machine > 0 ? machine : .max, group, room)
     }()
 
     /// A mounted tree of control groups that can limit memory.
@@ -43,7 +46,8 @@ enum AvailableMemory {
 
     private static func namesMemory(_ list: Substring) -> Bool { list.split(separator: ",").contains("memory") }
 
-    /// The smallest limit of the process's control groups and their parents, in bytes; nil if there is none.
+    /// The smallest limit of the process's control groups and their parents, in bytes; nil if there is none, as on
+    /// macOS.
     static func limitOfControlGroups(reading text: (_ path: String) -> String?) -> Int? {
         let groups: String = text("/proc/self/cgroup") ?? ""
         let trees: [Tree] = (text("/proc/self/mountinfo") ?? "").split(separator: "\n").compactMap { Tree(mount: $0) }

@@ -1,5 +1,6 @@
 import MillraceLimiterCore
 import MillraceNodeRuntime
+import MillraceSystemCalls
 import MillraceSystemTime
 
 // The process may pause between the readings of two clocks. Each order below can only make an outage seem shorter.
@@ -17,7 +18,7 @@ extension MachineTime {
         return MachineTime(boot: thisBoot, clock: SystemClock.now(), wall: wall)
     }
 
-    private static let thisBoot: UInt64 = boot(fromID: SmallFile.text("/proc/sys/kernel/random/boot_id") ?? "")
+    private static let thisBoot: UInt64 = boot(fromID: Kernel.bootID() ?? "")
 
     /// Folds the UUID that the kernel draws at each boot into one number; 0 if the text is not a UUID.
     static func boot(fromID text: String) -> UInt64 {

@@ -1,17 +1,19 @@
-import Glibc
+import MillraceSystemCalls
 package import NIOCore
 
 /// A TCP port that is kept for a server, as long as this object lives.
 ///
 /// Its socket is bound as the servers bind theirs, but does not listen. So a server can listen on the port, the system
 /// gives the port to no socket that asks for a free one, and no caller gets a connection that nobody answers.
+///
+/// On macOS, the socket would keep the server from listening. There the port is only tried, and is free again at once.
 package final class ReservedPort: Sendable {
     package let number: Int
-    private let file: CInt
+    private let file: CInt?
 
     /// With port 0, the system chooses a free one. Throws if a server could not listen at `address`.
     package init(_ address: SocketAddress) throws(IOError) {
-        let file: CInt = socket(CInt(address.protocol.rawValue), CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        let file: CInt = SocketCalls.open(family: CInt(address.protocol.rawValue), type: SocketCalls.streamType)
         guard file >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         var isOn: CInt = 1
         setsockopt(file, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<CInt>.size))
@@ -25,9 +27,10 @@ package final class ReservedPort: Sendable {
         bound.withUnsafeMutableBytes {
             _ = getsockname(file, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), &length)
         }
-        self.file = file
+        if !SocketCalls.canListenOnBoundAddress { close(file) }
+        self.file = SocketCalls.canListenOnBoundAddress ? file : nil
         number = Int(bound[2]) << 8 | Int(bound[3])
     }
 
-    deinit { close(file) }
+    deinit { if let file { close(file) } }
 }

@@ -1,7 +1,7 @@
-import Glibc
 import MillraceHolders
 package import MillraceLimiterCore
 import MillraceOwners
+import MillraceSystemCalls
 import Synchronization
 
 /// A file with every admission of a node and the clock reading of its decision. Tests use it to check the promise.

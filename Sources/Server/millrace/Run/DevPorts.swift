@@ -1,6 +1,6 @@
-import Glibc
 import MillraceBasics
 import MillraceServer
+import MillraceSystemCalls
 import NIOCore
 
 /// Chooses the ports of `millrace dev`, and keeps them for its nodes.

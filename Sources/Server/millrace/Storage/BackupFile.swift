@@ -2,6 +2,7 @@ import Foundation
 import MillraceBasics
 import MillraceClusterState
 import MillraceServer
+import MillraceSystemCalls
 
 /// A new file for a backup, which only its owner can read. It gets its name only once it is whole and on the disk.
 final class BackupFile {
@@ -37,7 +38,9 @@ final class BackupFile {
     /// Throws unless the parts are a whole backup.
     func finish() throws(StartFailure) {
         do { try check.finish() } catch { throw StartFailure(.failed, "\(error). Nothing was saved") }
-        try writing { try handle.synchronize() }
+        try writing {
+            guard DiskCalls.sync(handle.fileDescriptor) == 0 else { throw POSIXError(.init(rawValue: errno) ?? .EIO) }
+        }
         try BackupFile.checkIsNew(name)
         try writing {
             guard rename(unfinishedName, name) == 0 else { throw POSIXError(.init(rawValue: errno) ?? .EIO) }
@@ -45,7 +48,7 @@ final class BackupFile {
         // A folder that may only be written cannot be synced. Its file system then saves the name within seconds.
         let folder: CInt = open(URL(filePath: name).deletingLastPathComponent().path, O_RDONLY)
         guard folder >= 0 else { return }
-        fsync(folder)
+        _ = DiskCalls.sync(folder)
         close(folder)
     }
 

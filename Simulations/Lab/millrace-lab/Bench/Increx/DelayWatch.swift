@@ -1,5 +1,6 @@
 import Foundation
 import MillraceServer
+import MillraceSystemCalls
 import Synchronization
 
 /// Repeats something on a thread of its own, and notes the longest time that it took.
@@ -58,7 +59,7 @@ final class DelayWatch: Sendable {
             try Data([0]).write(to: path)
             let file = try FileHandle(forWritingTo: path)
             return { _ in
-                guard pwrite(file.fileDescriptor, "x", 1, 0) == 1, fdatasync(file.fileDescriptor) == 0 else {
+                guard pwrite(file.fileDescriptor, "x", 1, 0) == 1, DiskCalls.syncData(file.fileDescriptor) == 0 else {
                     throw StartFailure(.disk, "cannot write '\(path.path)'")
                 }
             }

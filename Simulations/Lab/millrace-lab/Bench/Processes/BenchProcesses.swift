@@ -1,5 +1,6 @@
 import Foundation
 import MillraceServer
+import MillraceSystemCalls
 import Synchronization
 
 /// The servers that a measurement has started, and a folder for their data. Neither outlasts the measurement.
@@ -40,7 +41,7 @@ final class BenchProcesses: Sendable {
     }
 
     private static func isFree(_ port: Int) -> Bool {
-        let descriptor: Int32 = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        let descriptor: Int32 = socket(AF_INET, SocketCalls.streamType, 0)
         defer { close(descriptor) }
         var address: sockaddr_in = sockaddr_in()
         (address.sin_family, address.sin_port) = (sa_family_t(AF_INET), in_port_t(port).bigEndian)

@@ -1,19 +1,19 @@
-import Glibc
-
 /// Reads files that have a few kilobytes. Those of `/proc` do not tell their size beforehand.
-enum SmallFile {
+package enum SmallFile {
     /// The maximum number of bytes that are read. The list of mounts is the largest of these files.
-    static let maximumBytes = 4 << 20
+    static let maximumBytes: Int = 4 << 20
 
     /// A call of the C library has failed.
-    struct Failure: Error, CustomStringConvertible {
-        var code: CInt = errno
+    package struct Failure: Error, CustomStringConvertible {
+        package var code: CInt
 
-        var description: String { String(cString: strerror(code)) }
+        package init(code: CInt = errno) { self.code = code }
+
+        package var description: String { String(cString: strerror(code)) }
     }
 
     /// The content of a file, up to ``maximumBytes``. A relative path starts at the open `folder`.
-    static func bytes(_ path: String, in folder: CInt = AT_FDCWD) throws(Failure) -> [UInt8] {
+    package static func bytes(_ path: String, in folder: CInt = AT_FDCWD) throws(Failure) -> [UInt8] {
         // A named pipe must not block the caller.
         let file = openat(folder, path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
         guard file >= 0 else { throw Failure() }
@@ -30,5 +30,7 @@ enum SmallFile {
     }
 
     /// The content of a text file; nil if it cannot be read.
-    static func text(_ path: String) -> String? { (try? bytes(path)).map { String(decoding: $0, as: UTF8.self) } }
+    package static func text(_ path: String) -> String? {
+        (try? bytes(path)).map { String(decoding: $0, as: UTF8.self) }
+    }
 }
