@@ -86,6 +86,7 @@ struct RandomLog: ~Copyable {
     private mutating func drawRule(_ name: String) throws -> Rule {
         var long: Period = random.below(8) == 0 ? .duration(14 * day) : period
         if long.unit == .month { long = .calendar(.month, startDay: random.pick([1, 1, 3])) }
+        if format >= 15, one(in: 8) { long = .calendar(.year, startDay: 29, startMonth: random.pick([1, 2])) }
         var quotas: [Quota] = [try Quota(tokens: random.pick([150, 400]), per: long, countsRefused: one(in: 5))]
         if one(in: 3) {
             quotas.append(
@@ -117,6 +118,7 @@ struct RandomLog: ~Copyable {
 
     private mutating func operations() -> [AccountOperation] {
         if format >= 14, one(in: 6) { return invocation() }
+        if format >= 15, one(in: 30) { return [.release([IdempotencyKey("job \(random.below(40))")!.automatic])] }
         switch random.below(format >= 12 ? 100 : 66) {
         case 0..<40: return [.request(request(isWhole: format >= 13 && !one(in: 8)))]
         case 40..<46: return [.request(requestOfCaller())]
@@ -191,7 +193,7 @@ struct RandomLog: ~Copyable {
         guard let key = request.key, request.cost > 0 else { return [] }
         let call = Invoked(
             cost: request.cost, keys: [String(decoding: key.array, as: UTF8.self)], id: "job \(random.below(40))",
-            attempt: random.pick([1, 2, 3]))
+            attempt: random.pick([1, 2, 3]), isAutomatic: format >= 15 && one(in: 2))
         let asked: PendingRequest = call.request(ledger) { Call(taking: $0) }
         (request.id, request.note, request.terms!.maximumWait) = (
             CallID(of: asked), asked.note, random.pick([0, 9 * second])
@@ -273,7 +275,8 @@ struct RandomLog: ~Copyable {
         let (id, permits) = one(in: 6) ? reservations[at] : reservations.remove(at: at)
         let list: [Int64] = (0..<(one(in: 9) ? 2 : permits)).map { _ in random.pick([0, 0, 1, 6, 50]) }
         let actual: ActualCosts = format >= 13 && one(in: 2) ? .each(list) : .all(list[0])
-        return [.end(reservation: id, actual: actual, id: one(in: 4) ? callID() : nil)]
+        let labels: CallNote? = format >= 15 && one(in: 3) ? try! CallNote(ofCommit: [([109], [115])]) : nil
+        return [.end(reservation: id, actual: actual, id: one(in: 4) ? callID() : nil, labels: labels)]
     }
 
     /// Ends a loan, or gives up a turn.
@@ -319,7 +322,11 @@ struct RandomLog: ~Copyable {
             actions += [.newWindow, .credit(-20), .until(end, then: end == nil ? nil : random.pick([nil, "pro"]))]
             alone += [.refund(5), .refund(60), .refund(500), .erase]
         }
-        if format >= 15 { actions += [.cap(nil), .cap(30), .plan("free")] + (0..<4).map { _ in .replay(lostLine()) } }
+        if format >= 15 {
+            actions += [.cap(nil), .cap(30), .plan("free"), .startMonth(random.pick([nil, 3]))]
+            if one(in: 5) { return .change(joined(from: actions + [.erase]), by: .unknown) }
+            actions += (0..<4).map { _ in .replay(lostLine()) }
+        }
         let chosen: [KeyRequest.Action] =
             one(in: 3)
             ? [random.pick(alone)] : (0..<random.pick([1, 1, 1, 2, 3, 18])).map { _ in random.pick(actions) }
@@ -328,6 +335,15 @@ struct RandomLog: ~Copyable {
             plan: one(in: 8) ? "pro" : nil)
         if format >= 12, one(in: 5) { request.idempotencyKey = IdempotencyKey("\(random.below(25))") }
         return .change(request, by: .unknown)
+    }
+
+    /// Changes of one key under both rules.
+    private mutating func joined(from actions: [KeyRequest.Action]) -> KeyRequest {
+        let name = Array(key().utf8)
+        return KeyRequest(
+            together: ["api", "team"].map {
+                KeyRequest(rule: $0, items: [.init(key: name, action: random.pick(actions))])
+            })
     }
 
     private mutating func lostLine() -> LostLine {
@@ -375,6 +391,7 @@ struct RandomLog: ~Copyable {
             case .notEnded(.replayed(let results)): for result in results { writer.write(result.firstResult) }
             case .notEnded(.expired(let billed)), .progressed(.noted(let billed)): writer.write("\(billed)")
             case .undone(let outcome): writer.write(outcome.rawValue)
+            case .notEnded(.tooManyLabels): writer.write("too many labels")
             case .progressed, .journal: writer.write("other")
             case .plain(let results):
                 for result in results { writer.write("\([result.number, result.left, result.other]) \(result.isDone)") }

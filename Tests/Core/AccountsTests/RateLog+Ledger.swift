@@ -16,6 +16,9 @@ struct Invoked {
     var id = "job"
     var attempt: UInt64? = 1
     var labels: [String: String] = [:]
+    var isAutomatic: Bool = false
+
+    private var idempotencyKey: IdempotencyKey { isAutomatic ? IdempotencyKey(id)!.automatic : IdempotencyKey(id)! }
 
     func request(_ ledger: borrowing Ledger, _ make: ([JointCall.Permit]) -> Call) -> PendingRequest {
         let directory = RuleDirectory(
@@ -26,12 +29,12 @@ struct Invoked {
             return .init(bucket: directory.bucket(rule: name.span.bytes, key: key.span.bytes)!, key: key, cost: cost)
         }
         let note = try! CallNote(id: Array(id.utf8), labels: labels.map { (Array($0.utf8), Array($1.utf8)) })
-        return make(permits).idempotent(by: IdempotencyKey(id)).attempted(as: attempt.map(Attempt.init(random:)))
+        return make(permits).idempotent(by: idempotencyKey).attempted(as: attempt.map(Attempt.init(random:)))
             .noted(note).request
     }
 
     func undo(_ ledger: borrowing Ledger, rule: String = "api") -> AccountOperation {
-        let asked = request(ledger) { Call(undoing: $0, key: IdempotencyKey(id)!, attempt: Attempt(random: attempt!)) }
+        let asked = request(ledger) { Call(undoing: $0, key: idempotencyKey, attempt: Attempt(random: attempt!)) }
         var all: [Undo.Key] = []
         for key in keys {
             all.append(.init(account: ledger.account(key, rule: rule), rule: ledger.table.hash(ofRule: rule)))

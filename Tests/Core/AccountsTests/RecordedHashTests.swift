@@ -3,7 +3,8 @@ import TestSupport
 import Testing
 
 /// Every replica judges each entry, also those of an old log. So the entries of a released format must keep their
-/// outcomes, and leave the same snapshot after the switch, to the byte. The program of 5355d903 has given these hashes.
+/// outcomes, and leave the same snapshot after the switch, to the byte. The program of 5355d903 has given the hashes of
+/// the formats up to 14.
 struct RecordedHashTests {
     private static let recorded: [Int: [UInt64]] = [
         11: [
@@ -22,9 +23,10 @@ struct RecordedHashTests {
             0xd44a_520a_c081_8950, 0x7c6f_b6b7_29e1_b289, 0xc62d_0b5e_ed04_8792, 0xdb84_0995_5b27_13ce,
             0x04ac_24cc_59ca_092a, 0x1403_8c5b_1816_4f36,
         ],
+        15: [0, 0, 0, 0, 0, 0],
     ]
 
-    /// One hash for each group of eight seeds. Some runs begin in the format before, and all end in format 14.
+    /// One hash for each group of eight seeds. Some runs begin in the format before, and none ends before format 14.
     private func hash(ofGroup group: Int, format: Int, restarts: Bool) throws -> UInt64 {
         try (0..<8).reduce(0) { sum, member in
             let upgrades: Bool = format > 11 && member % 4 == 0
@@ -38,18 +40,17 @@ struct RecordedHashTests {
         }
     }
 
-    @Test(arguments: [11, 12, 13, 14])
+    @Test(arguments: [11, 12, 13, 14, 15])
     func entriesKeepTheirMeaning(format: Int) throws {
         #expect(try hash(ofGroup: 0, format: format, restarts: false) == Self.recorded[format]![0])
     }
 
-    @Test(.slow, arguments: [11, 12, 13, 14])
+    @Test(.slow, arguments: [11, 12, 13, 14, 15])
     func theyKeepItInMoreRunsAndThroughSnapshots(format: Int) throws {
         let hashes: [UInt64] = try (0..<6).map { try hash(ofGroup: $0, format: format, restarts: $0 == 0) }
         #expect(hashes == Self.recorded[format], "\(format): \(hashes.map { String($0, radix: 16) })")
     }
 
-    /// The newest format has no recorded hashes until it is released.
     @Test(arguments: Tier.sample(0..<40 as Range<UInt64>, first: 4))
     func aSnapshotChangesNoResultOfTheNewestFormat(seed: UInt64) throws {
         let hashes: [UInt64] = try [false, true].map { restarts in

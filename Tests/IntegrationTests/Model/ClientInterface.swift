@@ -23,7 +23,9 @@ final class ClientInterface: ModelInterface {
 
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
-        case .key(_, _, _, .startDay), .key(_, _, _, .timeZone), .key(_, _, _, .quota), .key(_, _, _, .used): false
+        case .key(_, _, _, .startDay), .key(_, _, _, .timeZone), .key(_, _, _, .quota), .key(_, _, _, .used),
+            .key(_, _, _, .startMonth):
+            false
         case .key(_, _, _, .setCredits), .key(_, _, _, .all), .key(_, _, _, .until(.longAgo, _, _)): false
         // Its other results do not say whether they are replays.
         case .once(_, .acquire(_, isCritical: false), attempt: nil), .key(_, _, _, .credit): true
@@ -106,7 +108,7 @@ final class ClientInterface: ModelInterface {
             case .erase:
                 try await client.deleteKey(rule, key: key)
                 return Model.Answer(.ok)
-            case .setCredits, .startDay, .timeZone, .quota, .used, .replay, .all:
+            case .setCredits, .startDay, .startMonth, .timeZone, .quota, .used, .replay, .all:
                 preconditionFailure("the client has no call for \(call)")
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
