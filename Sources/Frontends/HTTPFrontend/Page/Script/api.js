@@ -32,12 +32,12 @@ const encodedKey = key => key.toWellFormed().split(/\\x([0-9a-fA-F]{2})/)
 // The key goes into the query, since browsers and proxies rewrite paths.
 const pathOf = ({rule, key}, suffix = '') => `/v1/key${suffix}?rule=${encodeURIComponent(rule)}&key=${encodedKey(key)}`;
 
-// A key as the body of a call names it: without escapes.
-function plainKey(key) {
+// A key as the body of a call names it: without escapes. `advice` says what to do if the key is no text.
+function plainKey(key, advice) {
   try {
     return decodeURIComponent(encodedKey(key));
   } catch {
-    throw new Error('this needs a key in UTF-8: choose “Set” beside its usage instead');
+    throw new Error('this needs a key in UTF-8: ' + advice);
   }
 }
 

@@ -9,8 +9,8 @@ const unconfirmed = new Map();
 // {title, about, submit, isDangerous, fields, change}:
 //   fields  each is {name, label, value, options, suggestions, type, isNumber, isRequired}. The functions `when`
 //           and `note` say whether the field is shown, and what its value means. A checkbox is true or false
-//   change  makes {method, path or suffix, body, isOnce, question, done, leavesTo, follow} from the fields' values, or
-//           throws. `follow` gets the answer, makes further changes, and returns {text, hasFailed}
+//   change  makes {method, path or suffix, body, isOnce, question, done, leavesTo, alsoIn} from the fields' values, or
+//           throws. `alsoIn` names the other rules in which the request changes the key
 function openEditor(editorOf) {
   const editor = {fields: [], ...editorOf(followed.status, followedRule())};
   editing = {subject: followed, editor, inputs: editor.fields.map(inputOf)};
@@ -25,7 +25,7 @@ function openEditor(editorOf) {
   showEditor();
   $('editor').showModal();
   // A second press of the key that has opened the dialog must not confirm it.
-  (editing.inputs[0] ?? $('editor-cancel')).focus();
+  (editing.inputs.find(input => input.type !== 'checkbox') ?? $('editor-cancel')).focus();
   editing.inputs[0]?.select?.();
 }
 
@@ -105,19 +105,25 @@ async function sendChange(subject, {method = 'PUT', suffix = '', path = pathOf(s
   return answer;
 }
 
-async function showOutcome(subject, {done, leavesTo, follow}, answer) {
-  const further = await follow?.(answer);
+async function showOutcome(subject, {done, leavesTo, alsoIn = []}, answer) {
   subject.edits++;
-  const text = (typeof done === 'function' ? done(answer) : done) + (further?.text ?? '');
+  const text = typeof done === 'function' ? done(answer) : done;
   if (leavesTo && subject === followed) {
-    subject.elsewhere?.delete(subject.rule);
+    for (const rule of [subject.rule, ...alsoIn]) subject.elsewhere?.delete(rule);
     history.replaceState(null, '', leavesTo);
     route();
     put('outcome', text);
     return scrollTo(0, 0);
   }
-  if (answer.limits) takeStatus(subject, answer); else await loadStatus(subject);
-  subject.result = [text, further?.hasFailed ? 'wrong' : 'done'];
+  // The answer to a change has no refusals.
+  if (answer.limits) takeStatus(subject, {...answer, recentRefusals: subject.status?.recentRefusals});
+  else await loadStatus(subject);
+  if (alsoIn.length > 0 && !leavesTo) {
+    // The key may be new in those rules.
+    for (const rule of alsoIn) subject.elsewhere.set(rule, subject.elsewhere.get(rule));
+    await loadOtherRules(subject);
+  }
+  subject.result = [text, 'done'];
   loadPast(subject);
 }
 

@@ -42,13 +42,32 @@ const capEditor = (status, rule) => ({
 
 const calendarAbout = 'The open window keeps its end. The next one may be shorter, and then has fewer tokens.';
 
+// A choice of the numbers from 1 to `last`, or of none.
+const calendarOptions = (last, text) =>
+  [['That of its plan or rule', ''], ...Array.from({length: last}, (_, i) => [text(i + 1), `${i + 1}`])];
+
+const dayField = status => ({name: 'day', label: 'Day of the month', value: String(status.startDay ?? ''),
+  options: calendarOptions(31, day => day <= 28 ? `${day}` : `${day}, or the month’s last day`)});
+
 const startDayEditor = status => ({
-  title: 'Change the billing day', submit: 'Store', about: 'The key’s months begin on this day. ' + calendarAbout,
-  fields: [{name: 'day', label: 'Day of the month', value: String(status.startDay ?? ''), options: [
-    ['That of its plan or rule', ''],
-    ...Array.from({length: 31}, (_, i) => [i < 28 ? `${i + 1}` : `${i + 1}, or the month’s last day`, `${i + 1}`])]}],
+  title: 'Change the billing day', submit: 'Store', fields: [dayField(status)],
+  about: `The key’s months${status.startMonth ? ' and years' : ''} begin on this day. ` + calendarAbout,
   change: ({day}) => ({body: {startDay: day ? Number(day) : null}, done: 'The billing day is stored.'}),
 });
+
+function yearEditor(status, rule) {
+  const hasMonths = Boolean(calendarOf(rule, status, 'month'));
+  return {
+    title: 'Change the start of the year', submit: 'Store',
+    about: 'The key’s years begin on this date. ' + calendarAbout,
+    fields: [{name: 'month', label: 'Month', value: String(status.startMonth ?? ''),
+      options: calendarOptions(12, monthName)},
+    {...dayField(status), when: ({month}) => month, note: () => hasMonths ? 'This is also its billing day.' : ''}],
+    change: ({month, day}) => ({done: 'The start of the year is stored.',
+      body: month ? {startMonth: Number(month), startDay: day ? Number(day) : null}
+        : {startMonth: null, ...!hasMonths && {startDay: null}}}),
+  };
+}
 
 const zoneEditor = status => ({
   title: 'Change the time zone', submit: 'Store',
@@ -98,21 +117,50 @@ const takeBackEditor = amountEditor('Take credits back', 'Take back',
 
 const refundEditor = amountEditor('Refund tokens', 'Refund',
   'A refund takes tokens off the current windows and their bill. Credits that were spent in them come back first.',
-  cost => ({path: '/v1/refund', body: {rule: followed.rule, key: plainKey(followed.key), cost},
+  cost => ({path: '/v1/refund', body: {rule: followed.rule, cost,
+    key: plainKey(followed.key, 'choose “Set” beside its usage instead')},
     done: ({returned}) => `Refunded ${plural(returned, 'token')}.`
       + (returned < cost ? ' It had spent no more in its current windows.' : '')}));
 
-const blockEditor = () => ({
-  title: 'Block the key', submit: 'Block', about: 'All its requests are refused until the block ends.',
-  fields: [{name: 'time', label: 'For how long, such as 15m, 1h or 30d', value: '1h', isRequired: true}],
-  change: ({time}) => ({body: {blockFor: time}, done: 'It is blocked.'}),
-});
+// The other rules that know the followed key.
+const otherRules = () => [...followed.elsewhere?.keys() ?? []].filter(rule => rule !== followed.rule);
 
-const unblockEditor = status => ({
-  title: 'Unblock the key', submit: 'Unblock', about: 'Its usage stays.'
-    + (isAboutToBeBlocked(status) ? ' It has no tokens, so its next request blocks it again.' : ''),
-  change: () => ({body: {blockFor: null}, done: 'It is no longer blocked.'}),
-});
+// The box that makes a change in another rule too.
+const alsoBox = rule => ({name: 'also-' + rule, type: 'checkbox', label: 'Also in ' + rule,
+  when: () => mayChangeKeys(rule)});
+const ticked = (rules, values) => rules.filter(rule => values['also-' + rule]);
+
+// Turns a change of the followed key into one request that also makes the `others`, all or none. Each of those has
+// its `rule` beside the fields of its body.
+function together(change, others) {
+  if (others.length === 0) return change;
+  const key = plainKey(followed.key, 'change one rule at a time');
+  const changes = [{rule: followed.rule, ...change.body}, ...others].map(fields => ({...fields, key}));
+  const alsoIn = others.map(({rule}) => rule);
+  return {...change, method: 'POST', path: '/v1/changes', body: {changes}, alsoIn,
+    done: `${change.done} The same holds in ${alsoIn.join(', ')}.`};
+}
+
+const sameIn = (rules, change) => together(change, rules.map(rule => ({rule, ...change.body})));
+
+function blockEditor() {
+  const others = otherRules();
+  return {
+    title: 'Block the key', submit: 'Block', about: 'All its requests are refused until the block ends.',
+    fields: [{name: 'time', label: 'For how long, such as 15m, 1h or 30d', value: '1h', isRequired: true},
+      ...others.map(alsoBox)],
+    change: values => sameIn(ticked(others, values), {body: {blockFor: values.time}, done: 'It is blocked.'}),
+  };
+}
+
+function unblockEditor(status) {
+  const others = otherRules().filter(rule => followed.elsewhere.get(rule)?.blockedUntil);
+  return {
+    title: 'Unblock the key', submit: 'Unblock', fields: others.map(alsoBox), about: 'Its usage stays.'
+      + (isAboutToBeBlocked(status) ? ' It has no tokens, so its next request blocks it again.' : ''),
+    change: values => sameIn(ticked(others, values), {body: {blockFor: null}, done: 'It is no longer blocked.'}),
+  };
+}
 
 function resetEditor(status) {
   const usage = quotasOf(status).map(({used, per}) => `${plural(used, 'token')} ${inWindowOf(per)}`).join(' and ');
@@ -126,14 +174,18 @@ function resetEditor(status) {
 }
 
 function eraseEditor(status) {
-  const {key, rule, elsewhere} = followed, others = [...elsewhere?.keys() ?? []].filter(other => other !== rule);
+  const {key, rule} = followed, others = otherRules();
   return {
-    title: 'Erase the key?', submit: 'Erase for good', isDangerous: true,
+    title: 'Erase the key?', submit: 'Erase for good', isDangerous: true, fields: others.map(alsoBox),
     about: `This erases its plan, terms, ${status.credits ? plural(status.credits, 'credit') : 'credits'}, changes `
       + 'and all its usage, billed or not. It cannot be undone. Its next request starts it afresh.'
       + (others.length > 0 ? ` Other rules keep the key until you erase it there: ${others.join(', ')}.` : ''),
-    // The view would go on looking at the key, and so write its name into the log again.
-    change: () => ({method: 'DELETE', done: `“${shownKey(key)}” is erased from ${rule}.`,
-      leavesTo: others.length > 0 ? placeOfKey(key, others[0]) : '#' + new URLSearchParams({list: rule})}),
+    change(values) {
+      const chosen = ticked(others, values), kept = others.find(other => !chosen.includes(other));
+      return {...chosen.length > 0 ? sameIn(chosen, {body: {erase: true}}) : {method: 'DELETE'},
+        done: `“${shownKey(key)}” is erased from ${[rule, ...chosen].join(', ')}.`,
+        // The view would go on looking at the key, and so write its name into the log again.
+        leavesTo: kept ? placeOfKey(key, kept) : '#' + new URLSearchParams({list: rule})};
+    },
   };
 }

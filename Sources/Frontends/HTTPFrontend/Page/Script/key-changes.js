@@ -18,6 +18,8 @@ function describeChange({action, tokens, plan, per, until, ...change}, zone) {
     case 'removeUntil': return 'Cancelled the end of the plan';
     case 'newWindow': return 'Began a new window';
     case 'startDay': return change.startDay ? 'Set the billing day to ' + change.startDay : 'Removed its billing day';
+    case 'startMonth': return change.startMonth ? 'Made its years begin in ' + monthName(change.startMonth)
+      : 'Removed its start month';
     case 'timeZone': return change.timeZone ? 'Set the time zone to ' + change.timeZone : 'Removed its time zone';
     case 'quota': return change.quota ? 'Gave it its own ' + inWords(limitsUnder({}, null, change.quota))
       : 'Removed its own quota';

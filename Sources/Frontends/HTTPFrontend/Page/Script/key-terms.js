@@ -16,6 +16,7 @@ function allowedOverage(status, rule) {
 function termsOf(status, rule) {
   const zone = zoneOf(rule, status), windows = quotasOf(status).filter(quota => !quota.sliding);
   const month = calendarOf(rule, status, 'month'), origin = isOwn => isOwn ? 'its own' : 'from its plan or rule';
+  const year = calendarOf(rule, status, 'year');
   return [
     rule.plans && {name: 'Plan', value: status.plan ?? 'none', buttons: {Change: planEditor},
       note: status.until ? `until ${dayAndClock(status.until, zone)}, then ${planName(status.then)}`
@@ -33,6 +34,9 @@ function termsOf(status, rule) {
       value: status.cap === undefined ? 'none' : exact(status.cap), note: allowedOverage(status, rule)},
     month && {name: 'Billing day', value: String(status.startDay ?? month.startDay), note: origin(status.startDay),
       buttons: {Change: startDayEditor}},
+    year && {name: 'Year begins', note: origin(status.startMonth), buttons: {Change: yearEditor},
+      value: yearStart(status.startMonth ?? year.startMonth ?? 1,
+        (status.startMonth && status.startDay) ?? year.startDay ?? 1)},
     calendarOf(rule, status) && {name: 'Time zone', value: zone, note: origin(status.timeZone),
       buttons: {Change: zoneEditor}},
     {name: 'Block', value: status.blockedUntil ? 'until ' + dayAndClock(status.blockedUntil, zone) : 'none',

@@ -3,8 +3,8 @@
 function showKeyView() {
   const status = followedStatus();
   put('followed-name', shownKey(followed.key));
-  for (const part of [showRulesOfKey, showHint, showStanding, showLimits, showKeyTraffic, showTerms, showUsage,
-    showChanges]) part(status);
+  for (const part of [showRulesOfKey, showHint, showStanding, showLimits, showRefusals, showKeyTraffic, showTerms,
+    showUsage, showChanges]) part(status);
 }
 
 // A few words about a key in one rule, such as "pro · 85 % used".
@@ -118,6 +118,23 @@ function showLimits(status) {
     set(note, sentence(limit === rate ? 'its bucket is ' + endOf(limit)
       : [reservedOf(limit), overageOf(limit), endOf(limit)].filter(Boolean).join(' · ')));
   });
+}
+
+function describeRefusal({refusedBy, per, cost}) {
+  const reason = {block: 'while it was blocked', room: 'for lack of memory for new keys'}[refusedBy]
+    ?? `by its ${refusedBy}` + (per ? ' per ' + period(per) : '');
+  return `A request for ${plural(cost, 'token')}, refused ${reason}`;
+}
+
+function showRefusals(status) {
+  const refusals = status?.recentRefusals ?? [];
+  $('refusals-card').hidden = refusals.length === 0;
+  // Two refusals can be alike, so the rows go by their place.
+  list($('refusals'), [...refusals.keys()], String, () => make('li', '', make('span'), make('span', 'note')),
+    (row, i) => {
+      set(row.firstChild, shown(describeRefusal(refusals[i])));
+      set(row.lastChild, dayAndClock(refusals[i].at, followedZone(), {second: '2-digit'}));
+    });
 }
 
 function showKeyTraffic(status) {

@@ -3,9 +3,10 @@
 const hasAccounts = rule => Boolean(rule.quota?.length || rule.plans || rule.blockFor);
 const hasTokens = rule => Boolean(rule.rate) || hasAccounts(rule);
 
-function quotaOf({tokens, per, timeZone = 'UTC', startDay = 1, sliding}) {
-  const notes = [sliding && 'sliding', timeZone === 'UTC' ? '' : timeZone, [1, 'monday'].includes(startDay) ? ''
-    : 'from ' + (per === 'week' ? sentence(startDay) : 'day ' + startDay)].filter(Boolean);
+function quotaOf({tokens, per, timeZone = 'UTC', startDay = 1, startMonth = 1, sliding}) {
+  const start = [1, 'monday'].includes(startDay) && startMonth === 1 ? ''
+    : per === 'week' ? sentence(startDay) : per === 'year' ? yearStart(startMonth, startDay) : 'day ' + startDay;
+  const notes = [sliding && 'sliding', timeZone === 'UTC' ? '' : timeZone, start && 'from ' + start].filter(Boolean);
   return `quota ${exact(tokens)} per ${period(per)}` + (notes.length ? ` (${notes.join(', ')})` : '');
 }
 
@@ -95,9 +96,10 @@ const toneOf = limit => isUsedUp(limit) ? 'errors' : limit.usedPercent >= 80 ? '
 const shareOf = ({used, limit, tokens = limit, usedPercent = Infinity}) =>
   Math.min(used / tokens, (usedPercent + 1) / 100);
 
-// Whether a key has no usage, stored plan, block or terms, like one that was mistyped.
+// Whether a key has no usage, stored plan, block, terms or refusals, like one that was mistyped.
 const isBlank = status => Boolean(status) && !status.planStored && !status.blockedUntil && !status.until
-  && !status.credits && !status.quota && !status.startDay && !status.timeZone && status.cap === undefined
+  && !status.credits && !status.quota && !status.startDay && !status.startMonth && !status.timeZone
+  && status.cap === undefined && !status.recentRefusals
   && status.limits.every(limit => !limit.used && !limit.previousUsed);
 
 // The quota whose calendar a key has for a period: that of its plan, or else the first one of its rule.

@@ -7,7 +7,8 @@ function planEditor(status, rule) {
   const beginnings = {
     now: 'The key keeps what it has used in the current window.',
     newWindow: 'The current window ends, and stays on the bill. A whole one begins'
-      + (calendarOf(rule, status, 'month') ? ', and today becomes the billing day.' : '.'),
+      + (calendarOf(rule, status, 'month') ? ', and today becomes the billing day.' : '.')
+      + (calendarOf(rule, status, 'year') ? ' With a quota per year, its years begin on today’s date.' : ''),
     windowEnd: quota?.resetsAt && `It keeps its plan until ${dayAndClock(quota.resetsAt, zone)}.`,
   };
   const isNow = ({begins}) => begins !== 'windowEnd', others = otherRulesWithPlans();
@@ -56,8 +57,11 @@ function planChange({plan, begins, ends, days, date, next, thenNewWindow}, statu
   }
   if (begins === 'newWindow') {
     body.newWindow = true;
-    // A whole month needs today as its billing day.
-    if (calendarOf(rule, status, 'month')) body.startDay = dayOfMonth(clusterTime(status), zone);
+    // A whole month needs today as its billing day, and a whole year needs this month too.
+    if (limitsUnder(rule, plan, status.quota).quota.some(({per}) => per === 'year')) {
+      body.startMonth = monthOfYear(clusterTime(status), zone);
+    }
+    if (body.startMonth || calendarOf(rule, status, 'month')) body.startDay = dayOfMonth(clusterTime(status), zone);
     done += ' A new window has begun' + (body.startDay ? `, and its billing day is ${body.startDay}.` : '.');
   }
   const ask = (name, from, when) => downgradeQuestion(limitsUnder(rule, name, status.quota), from, rule, when);
@@ -75,7 +79,7 @@ function otherRulesWithPlans() {
 
 // The box that makes the same change in another rule. It begins ticked if the key has the same plan in both rules.
 const alsoField = ({rule, status}, plan) => ({
-  name: 'also-' + rule.name, type: 'checkbox', label: 'Also in ' + rule.name, value: status?.plan === plan,
+  ...alsoBox(rule.name), value: status?.plan === plan,
   note: (_, values) => (status ? `It has ${planName(status.plan)} there.` : 'It is new there.')
     + ` It would get ${inWords(limitsUnder(rule, values.plan, status?.quota))}.`,
   when: ({plan, begins, ends, next}) => mayChangeKeys(rule.name)
@@ -84,31 +88,29 @@ const alsoField = ({rule, status}, plan) => ({
 
 // Adds the chosen rules to a change of plan. There the plan ends at the same moment, whatever their windows are.
 function withOtherRules(change, values, others, ownStatus) {
-  const subject = followed, {key} = subject;
   const chosen = others.filter(other => values['also-' + other.rule.name] && alsoField(other).when(values));
   const changes = chosen.map(({rule, status = {limits: []}}) => {
     const begins = values.begins === 'newWindow' && !hasWindows(rule) ? 'now' : values.begins;
     return {rule: rule.name, ...planChange({...values, begins}, {...status, until: ownStatus.until}, rule)};
   });
-  const asked = [{rule: subject.rule, ...change}, ...changes].filter(({question}) => question);
+  const asked = [{rule: followed.rule, ...change}, ...changes].filter(({question}) => question);
   const question = changes.length === 0 || asked.length === 0 ? change.question : {confirm: 'Downgrade',
     lines: asked.flatMap(({rule, question}) => [`This is a downgrade in ${rule}.`, ...question.lines.slice(1)])};
   const unchanged = others.filter(other => other.status && !chosen.includes(other)
     && (other.status.plan ?? '') !== values.plan).map(({rule, status}) => `${planName(status.plan)} in ${rule.name}`);
 
-  async function follow({until}) {
-    const stored = [], failures = [];
-    for (const {rule, body, isOnce} of changes) {
-      try {
-        const answer = await sendChange({rule, key}, {body: {...body, ...body.until && until && {until}}, isOnce});
-        if (answer.limits) subject.elsewhere?.set(rule, answer);
-        stored.push(rule);
-      } catch (error) {
-        failures.push(` In ${rule}, that did not work: ${shown(error.message)}.`);
-      }
-    }
-    return {hasFailed: failures.length > 0, text: (stored.length > 0 ? ` The same holds in ${stored.join(', ')}.` : '')
-      + (unchanged.length > 0 ? ` It still has ${unchanged.join(', and ')}.` : '') + failures.join('')};
-  }
-  return {...change, question, follow};
+  // After a duration, all plans end together anyway, since the request has one time.
+  const until = changes.length > 0 && change.body.until === 'windowEnd' ? endOfWindow(values) : change.body.until;
+  const whole = together(change, changes.map(({rule, body}) => ({rule, ...body, until})));
+  return {...whole, question, isOnce: [change, ...changes].some(({isOnce}) => isOnce),
+    done: whole.done + (unchanged.length > 0 ? ` It still has ${unchanged.join(', and ')}.` : '')};
+}
+
+// When the window of the followed key's longest quota ends, after a change of its plan.
+function endOfWindow({plan, begins}) {
+  const {status} = followed, quotas = limitsUnder(followedRule(), begins === 'windowEnd' ? status.plan : plan,
+    status.quota).quota.filter(quota => !quota.sliding).sort((a, b) => lengthOf(b.per) - lengthOf(a.per));
+  const end = begins !== 'newWindow' && quotasOf(status).find(({per}) => per === quotas[0]?.per)?.resetsAt;
+  if (end) return end;
+  throw new Error('the other rules cannot follow a window that has not begun: choose another end, or untick them');
 }

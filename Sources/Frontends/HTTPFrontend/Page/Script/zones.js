@@ -16,9 +16,14 @@ function inZone(time, zone, options) {
   return zoneFormats.get(name).format(new Date(time));
 }
 
-const dayAndClock = (time, zone) => inZone(time, zone,
-  {year: 'numeric', month: 'short', day: 'numeric', hour: '2-digit', minute: '2-digit', timeZoneName: 'short'});
+const dayAndClock = (time, zone, more) => inZone(time, zone, {year: 'numeric', month: 'short', day: 'numeric',
+  hour: '2-digit', minute: '2-digit', timeZoneName: 'short', ...more});
 const dayOfMonth = (time, zone) => Number(inZone(time, zone, {day: 'numeric'}));
+const monthOfYear = (time, zone) => Number(inZone(time, zone, {month: 'numeric'}));
+// Months count from 1.
+const monthName = month => inZone(Date.UTC(2000, month - 1), 'UTC', {month: 'long'});
+// The day on which a year begins, such as "April 15". A day beyond the end of the month stands for its last day.
+const yearStart = (month, day) => `${monthName(month)} ${Math.min(day, dayOfMonth(Date.UTC(2000, month, 0), 'UTC'))}`;
 
 // The reader's own zone, such as "GMT+1".
 const localZone = () => new Intl.DateTimeFormat('en', {timeZoneName: 'short'}).formatToParts()
