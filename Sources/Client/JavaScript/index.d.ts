@@ -62,6 +62,8 @@ export class Client {
   setKey(rule: string, key: string, change: KeyChange, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
   /** Changes many keys, all or none, and returns their number. */
   setKeys(rule: string, changes: Readonly<Record<string, KeyChange>>, options?: ChangeOptions): Promise<number>;
+  /** Changes or erases 1 to 16 different keys under any rules, all or none, and returns their number. */
+  change(changes: readonly Change[], options?: ChangeOptions): Promise<number>;
   /**
    * Adds tokens to the key's current windows, or with `lasting` to its credits.
    * With `lasting`, a negative number takes credits back. The balance never goes below zero.
@@ -168,6 +170,17 @@ export type Labels = Readonly<Record<string, string>>;
 
 export interface LabelsOption {
   /** They go into the call's line of the rule's journal. A call with labels counts once under any rule. */
+  labels?: Labels | undefined;
+}
+
+export interface CommitOptions extends CallOptions {
+  /**
+   * Labels that are known only after the work. They replace the reservation's of the same name, for the whole job.
+   *
+   * If the two together are more than a call can have, the commit throws `InvalidCall`, and the reservation stays open
+   * for another commit. If none follows, the tokens are billed without the new labels, even by `cancel`. If only the
+   * node refuses the labels, the tokens are committed at once, and the error has the code "labels-refused".
+   */
   labels?: Labels | undefined;
 }
 
@@ -384,7 +397,7 @@ export interface Reservation {
    * Commits a stream's last `progress`, or repeats its earlier commit, so it suits a `finally` block. Before the first
    * `progress`, it needs `onExpiry: "progress"`, so that a cost that is undefined by mistake does not bill 0.
    */
-  commit(): Promise<Settlement>;
+  commit(actual?: undefined, options?: CommitOptions): Promise<Settlement>;
   /**
    * Counts `actual` tokens: unused ones go back, and those above the reservation are charged.
    * For several permits, `actual` is a list in their order, which gets a list of results. One number counts for each
@@ -402,11 +415,11 @@ export interface Reservation {
    */
   commit<Actual extends number | readonly number[]>(
     actual: Actual,
-    options?: CallOptions,
+    options?: CommitOptions,
   ): Promise<Actual extends number ? Settlement : Settlement[]>;
   /**
-   * Gives all tokens back, whatever the progress. It does nothing once `commit` was called, so it suits a `finally`
-   * block. After `Unavailable` or an abort, it goes on in the background.
+   * Gives all tokens back, whatever the progress. It gives nothing back once `commit` was called, so it suits a
+   * `finally` block. After `Unavailable` or an abort, it goes on in the background.
    */
   cancel(options?: CallOptions): Promise<void>;
 }
@@ -474,6 +487,8 @@ export interface KeyChange {
   /** A duration, such as "1h". */
   blockFor?: string | null;
   startDay?: number | null;
+  /** The month in which the key's years begin, from 1 to 12. They begin on its `startDay`. */
+  startMonth?: number | null;
   timeZone?: string | null;
   /** Its own quotas, such as "50000/month". */
   quota?: string | readonly string[] | null;
@@ -484,6 +499,12 @@ export interface KeyChange {
   /** Replaces the credits that it has left. */
   credits?: number;
 }
+
+/** What `change` does to one key: that of `setKey`, or with `erase` that of `deleteKey`. */
+export type Change = { rule: string; key: string } & (
+  | (KeyChange & { erase?: false | undefined })
+  | ({ erase: true } & { [Field in keyof KeyChange]?: never })
+);
 
 /** Times are RFC 3339 text. */
 export interface KeyState {
@@ -502,6 +523,7 @@ export interface KeyState {
   limits: Limit[];
   credits?: number;
   startDay?: number;
+  startMonth?: number;
   timeZone?: string;
   quota?: string[];
   /** The window's overage so far, if the plan has overage. */
@@ -511,6 +533,18 @@ export interface KeyState {
   keptTerms?: ("quota" | "cap")[];
   /** For an address, the key under which a proxy's visitors from there count, if that differs. */
   visitorKey?: string;
+  /** Up to 10 of the key's last refusals that the nodes remember, newest first. Only `keyState` returns them. */
+  recentRefusals?: PastRefusal[];
+}
+
+/** A call that a limit of the key has refused. */
+export interface PastRefusal {
+  at: string;
+  /** It is "room" if the key was new, and its limit had no room for more keys. */
+  refusedBy: "rate" | "quota" | "block" | "room";
+  /** The period of the quota that has refused, such as "month", if the node knows it. */
+  per?: string;
+  cost: number;
 }
 
 /** A key's rate, or one of its quotas. */

@@ -71,9 +71,10 @@ test("every change has an id of its own", async (t) => {
   await client.charge("api", "ann", 1);
   await client.setKey("api", "ann", { plan: "pro" });
   await client.setKeys("api", { ann: { plan: "pro" } });
+  await client.change([{ rule: "api", key: "ann", plan: "pro" }]);
   await client.grant("api", "ann", 1);
   await client.reset("api", "ann");
-  assert.equal(new Set(node.calls.map((call) => call.id).filter(Boolean)).size, 6);
+  assert.equal(new Set(node.calls.map((call) => call.id).filter(Boolean)).size, 7);
 });
 
 test("a cost that can never pass names its permit", async (t) => {

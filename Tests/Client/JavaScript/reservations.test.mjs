@@ -33,6 +33,18 @@ test("the work's error wins over a cancel that fails, which is thrown otherwise"
   );
 });
 
+test("the charges after a commit that has come too late have its labels", async (t) => {
+  const { status, body } = problem(404, "no-open-reservation");
+  const { client, node } = await setUp(t, { commit: { status, body: { ...body, reason: "expired", billed: [70] } } });
+  const reservation = await client.reserve("llm", "ann", 900, { labels: { model: "large", user: "ann" } });
+  await reservation.commit(1_000, { labels: { model: "small" } });
+  const charges = node.calls.filter((call) => call.line === "POST /v1/charge");
+  assert.deepEqual(
+    charges.map(({ body }) => [body.cost, body.labels]),
+    [100, 830].map((cost) => [cost, { model: "small", user: "ann" }]),
+  );
+});
+
 test("a refused reservation does not run the work", async (t) => {
   const { client } = await setUp(t, { reserve: refused });
   assert.equal((await client.reserve("llm", "ann", 900)).allowed, false);

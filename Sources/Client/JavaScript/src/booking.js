@@ -2,8 +2,9 @@
 /** @import { Answer, Cluster, Sending } from "./cluster.js" */
 /** @import { Receipt } from "./receipt.js" */
 import { bodyOf, chargeOf, decisionOf, reasonFor } from "./answers.js";
-import { ClusterFull, Refused } from "./errors.js";
+import { ClusterFull, InvalidCall, Refused } from "./errors.js";
 import { insisted } from "./ids.js";
+import { checkCommitLabels } from "./labels.js";
 
 /**
  * `isShared` says that others may hold the reservation too, since the application has chosen its idempotency key.
@@ -26,6 +27,13 @@ export class Booking {
   #cluster;
   #permits;
   #labels;
+  /** @type {API.Labels | undefined} */
+  #commitLabels;
+  /**
+   * Why a node has refused the commit's labels, until the caller is told.
+   * @type {string | undefined}
+   */
+  #labelRefusal;
   #receipt;
   #node;
   #isShared;
@@ -80,6 +88,14 @@ export class Booking {
     return this.#permits.map((permit, i) => Math.min(Number(numbers[i]), permit.cost));
   }
 
+  /**
+   * Gives labels to the commit and its charges. They are checked now, since a charge may come before the commit.
+   * @type {(labels: API.Labels | undefined) => void}
+   */
+  relabel(labels) {
+    this.#commitLabels = checkCommitLabels(labels, this.#labels);
+  }
+
   /** @type {(used: number[]) => Promise<unknown>} */
   async report(used) {
     const call = { method: "POST", path: this.#pathOf("progress"), body: { used: oneOrList(this.#capped(used)) } };
@@ -129,7 +145,7 @@ export class Booking {
       [this.#lackedRoom, chargesFirst] = [true, false];
     }
     this.#isRestCharged ||= chargesFirst && !above;
-    const answer = this.#accepted ?? (await this.#settle("commit", { actual: oneOrList(held) }, options));
+    const answer = this.#accepted ?? (await this.#sendCommit(held, options));
     if (this.#lackedRoom && answer.status === 200) this.#accepted = answer;
     /**
      * If it has expired too long ago for this commit, only the progress that the cluster had heard is billed.
@@ -141,6 +157,7 @@ export class Booking {
       if (hasTokens(costs) && this.#successor === undefined) this.#successor = await this.#reserveAnew(options);
       if (this.#successor) {
         this.#successor.#isRestCharged ||= this.#isRestCharged;
+        this.#successor.#commitLabels = this.#commitLabels;
         return this.#successor.commit(costs, options);
       }
       billed = costs.map(() => 0);
@@ -151,6 +168,7 @@ export class Booking {
     if (!chargesFirst && (billed || [200, 404].includes(answer.status))) above = await chargeRest();
     const settlement = billed ? { returned: excess(this.reserved, billed) } : bodyOf(answer);
     if (above || late) throw above || late;
+    this.#reportLostLabels();
     const [returned, charged] = [[settlement.returned].flat(), excess(costs, committed)];
     return committed.map((tokens, i) => ({
       ...settlement,
@@ -173,6 +191,27 @@ export class Booking {
       returned: Number(this.reserved[i]) - committed,
       charged: Number(paid[i]) + Number(more[i]) - committed,
     }));
+  }
+
+  /**
+   * If the node refuses the labels, the tokens are committed without them. Another holder of the idempotency key may
+   * have reserved with other labels, and a node of 0.5.0 takes none.
+   * @type {(held: number[], options: Sending) => Promise<Answer>}
+   */
+  async #sendCommit(held, options) {
+    const labels = this.#commitLabels;
+    const answer = await this.#settle("commit", { actual: oneOrList(held), labels }, options);
+    if (!labels || answer.problem !== "malformed-request") return answer;
+    this.#commitLabels = undefined;
+    // The rest of the node's text says that the reservation is still open, which will no longer be true.
+    [this.#labelRefusal] = String(answer.body.detail).split(";");
+    return this.#sendCommit(held, options);
+  }
+
+  #reportLostLabels() {
+    const reason = this.#labelRefusal;
+    this.#labelRefusal = undefined;
+    if (reason) throw new InvalidCall(`the job was committed without its labels: ${reason}`, "labels-refused");
   }
 
   /**
@@ -239,7 +278,8 @@ export class Booking {
    */
   async #charge(step, costs, options) {
     const permits = this.#permits.map((permit, i) => ({ ...permit, cost: costs[i] }));
-    const body = { ...(permits.length > 1 ? { permits } : permits[0]), labels: this.#labels };
+    const labels = this.#commitLabels ? { ...this.#labels, ...this.#commitLabels } : this.#labels;
+    const body = { ...(permits.length > 1 ? { permits } : permits[0]), labels };
     const call = {
       method: "POST",
       path: "/v1/charge",

@@ -4,6 +4,7 @@ import { bodyOf, changedKeyOf, chargeOf, decisionOf, keyStateOf, reasonFor, refu
 import { Booking } from "./booking.js";
 import { Cluster } from "./cluster.js";
 import {
+  checkChanges,
   checkCount,
   checkKey,
   checkNoOthers,
@@ -163,6 +164,14 @@ export class Client {
     const path = `${rulePath(rule)}/keys${query(fields)}`;
     for (const key of Object.keys(changes ?? {})) checkKey(key);
     const request = { method: "PUT", path, expects: ["changed"], body: { keys: changes }, large: true };
+    return bodyOf(await this.#cluster.ask({ ...request, ...call })).changed;
+  }
+
+  /** @type {API.Client["change"]} */
+  async change(changes, options = {}) {
+    const { call, fields } = splitChange(options);
+    const body = { ...fields, changes: checkChanges(changes) };
+    const request = { method: "POST", path: "/v1/changes", expects: ["changed"], body };
     return bodyOf(await this.#cluster.ask({ ...request, ...call })).changed;
   }
 

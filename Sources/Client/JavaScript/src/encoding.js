@@ -1,5 +1,5 @@
 // Turns arguments into the parts of a request. It refuses every value that JavaScript would change on the way.
-/** @import { Permit } from "millrace-client" */
+/** @import { Change, Permit } from "millrace-client" */
 import { InvalidCall } from "./errors.js";
 
 const MAXIMUM_KEY_BYTES = 4_096;
@@ -35,6 +35,13 @@ export function checkPermits(permits) {
   if (!Array.isArray(permits)) throw new InvalidCall("'permits' must be an array of { rule, key, cost }");
   for (const permit of permits) checkKey(permit?.key);
   return permits;
+}
+
+/** @type {(changes: readonly Change[]) => readonly Change[]} */
+export function checkChanges(changes) {
+  if (!Array.isArray(changes)) throw new InvalidCall("'changes' must be an array of { rule, key, plan } or the like");
+  for (const change of changes) checkKey(change?.key);
+  return changes;
 }
 
 /**

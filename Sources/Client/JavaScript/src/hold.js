@@ -39,6 +39,11 @@ export class Hold {
    * @type {number[] | "cancelled" | undefined}
    */
   #end;
+  /**
+   * The numbers of a commit whose labels were wrong. The work is done, so any other end than a new commit bills them.
+   * @type {number[] | undefined}
+   */
+  #due;
   /** @type {Payment | undefined} */
   #commit;
   /**
@@ -79,7 +84,7 @@ export class Hold {
       if (hold.#backlog !== backlog) continue;
       hold.#isInterrupted = true;
       hold.#handOver();
-      if (hold.#end === undefined) hold.#payProgress();
+      if (hold.#end === undefined) hold.#payDelivered();
     }
   }
 
@@ -106,23 +111,40 @@ export class Hold {
     return this.#progress;
   }
 
-  /** @type {(actual: unknown, options: API.CallOptions) => Promise<API.Settlement[]>} */
+  /** What the application has said that the work has used, if anything. */
+  get #delivered() {
+    const used = this.#progress?.used;
+    return this.#due?.map((cost, i) => Math.max(cost, used?.[i] ?? 0)) ?? used;
+  }
+
+  /** @type {(actual: unknown, options: API.CommitOptions) => Promise<API.Settlement[]>} */
   async commit(actual, options) {
-    const noted =
-      actual === undefined && this.#progress && (Array.isArray(this.#end) ? this.#end : this.#progress.used);
+    const noted = actual === undefined && this.#delivered && (Array.isArray(this.#end) ? this.#end : this.#delivered);
     const costs = noted || this.#forEachPermit("actual", actual);
     if (this.#end !== undefined && String(this.#end) !== String(costs)) {
       const how = Array.isArray(this.#end) ? `committed with ${this.#end.join(" and ")} tokens` : "cancelled";
       throw new InvalidCall(`the reservation was ${how} already; charge further tokens`);
     }
+    if (this.#end === undefined) this.#relabel(options.labels, costs);
     this.#commit ??= this.#payment(costs);
     return this.#finish(costs, this.#commit, unattended(this.#commit), options);
+  }
+
+  /** @type {(labels: API.Labels | undefined, costs: number[]) => void} */
+  #relabel(labels, costs) {
+    try {
+      this.booking.relabel(labels);
+    } catch (error) {
+      this.#due = costs;
+      throw error;
+    }
   }
 
   /** @type {(options: API.CallOptions) => Promise<void>} */
   async cancel(options) {
     const { booking } = this;
-    if (this.#paid) this.#end ??= "cancelled";
+    if (this.#due && this.#end === undefined) await this.commit(undefined, options);
+    else if (this.#paid) this.#end ??= "cancelled";
     else await this.#finish("cancelled", booking.cancel.bind(booking), booking.cancelOrUndo.bind(booking), options);
   }
 
@@ -131,7 +153,7 @@ export class Hold {
    * @type {(options: API.CallOptions) => Promise<void>}
    */
   async leave(options) {
-    const hasDelivered = this.#end === undefined && hasTokens(this.#progress?.used ?? []);
+    const hasDelivered = this.#end === undefined && hasTokens(this.#delivered ?? []);
     try {
       await (hasDelivered ? this.commit(undefined, options) : this.cancel(options));
     } catch (error) {
@@ -144,17 +166,17 @@ export class Hold {
   drop() {
     if (this.#unconfirmed || !unfinished.delete(this) || this.#end !== undefined) return;
     this.#progress?.stop();
-    if (hasTokens(this.#progress?.used ?? [])) this.#payProgress();
+    if (hasTokens(this.#delivered ?? [])) this.#payDelivered();
     else if (!this.#paid && !this.booking.ended && performance.now() < this.#expiresAt) {
       this.#paid = this.booking.reserved.map(() => 0);
       this.booking.undoLater();
     }
   }
 
-  #payProgress() {
-    if (!this.#progress) return;
-    this.#progress.stop();
-    const { used } = this.#progress;
+  #payDelivered() {
+    const used = this.#delivered;
+    if (!used) return;
+    this.#progress?.stop();
     if (!this.#paid || hasTokens(excess(used, this.#paid))) this.#backlog.add(unattended(this.#payment(used)));
   }
 

@@ -33,7 +33,7 @@ export class Reservation {
 
   /**
    * @param {number | readonly number[]} [actual]
-   * @param {API.CallOptions} [options]
+   * @param {API.CommitOptions} [options]
    * @returns {Promise<any>}
    */
   async commit(actual, options = {}) {

@@ -48,6 +48,7 @@ export async function takeBack(): Promise<number | undefined> {
   if (outcome === "kept" || !stream.allowed || stream.ended === "committed") return limiter.close();
   stream.progress(70);
   (await stream.commit()).charged.toFixed();
+  (await stream.commit(undefined, { labels: { model: "small" } })).charged.toFixed();
   const page = await limiter.journal({ waitMs: 20_000 });
   return page.missed ? page.lines[0]?.usedAfter : limiter.acknowledgeJournal(page.next);
 }
@@ -86,6 +87,13 @@ export async function use(): Promise<number | string | null | undefined> {
   if (charge.allowed) charge.charged.map((tokens) => tokens.toFixed());
   else if (charge.refusedBy === "quota") return charge.per;
   (await limiter.setKey("api", "ann", { plan: "trial", until: new Date(), newWindow: true }))?.then?.toUpperCase();
+  await limiter.change([
+    { rule: "api", key: "ann", plan: "pro", startMonth: 4 },
+    { rule: "llm", key: "ann", erase: true },
+  ]);
+  // @ts-expect-error: an erasure has no other fields
+  await limiter.change([{ rule: "api", key: "ann", plan: "pro", erase: true }]);
+  (await limiter.keyState("api", "ann")).recentRefusals?.map((refused) => refused.cost.toFixed());
   for await (const notice of limiter.notices({ after: "now" })) if (notice.percent === 80) return notice.cursor;
   for await (const row of limiter.usage("llm", { since: new Date(), per: "month" })) if (row.final) return row.end;
   for await (const row of limiter.usage("llm", { window: "previous" })) if (row.final) return row.used;
