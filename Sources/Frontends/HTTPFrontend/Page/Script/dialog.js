@@ -25,8 +25,9 @@ function openEditor(editorOf) {
   showEditor();
   $('editor').showModal();
   // A second press of the key that has opened the dialog must not confirm it.
-  (editing.inputs.find(input => input.type !== 'checkbox') ?? $('editor-cancel')).focus();
-  editing.inputs[0]?.select?.();
+  const first = editing.inputs.find(input => input.type !== 'checkbox');
+  (first ?? $('editor-cancel')).focus();
+  first?.select?.();
 }
 
 function inputOf({name, value, options, suggestions, type = 'text', isNumber, isRequired = false}) {
