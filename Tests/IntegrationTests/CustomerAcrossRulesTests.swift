@@ -29,11 +29,11 @@ extension SystemTests {
                 let first: String = #"{"rule":"api","key":"ann","plan":"pro"}"#
                 let wrong: [(others: [String], status: Int, cause: String)] = [
                     ([#"{"rule":"sets","key":"ann","plan":"pro"}"#], 404, "sets"),
-                    ([#"{"rule":"seats","key":"ann","plan":"gold"}"#], 400, "gold"),
-                    ([#"{"rule":"api","key":"bob","startMonth":13}"#], 400, "month 13"),
-                    ([#"{"rule":"seats","key":"ann","startMonth":2}"#], 400, "per year"),
-                    ([#"{"rule":"seats","key":"ann"}"#], 400, "erase"), ([first], 400, "earlier one"),
-                    ((1...16).map { #"{"rule":"seats","key":"k\#($0)","erase":true}"# }, 400, "at most 16"),
+                    ([#"{"rule":"seats","key":"ann","plan":"gold"}"#], 422, "gold"),
+                    ([#"{"rule":"api","key":"bob","startMonth":13}"#], 422, "month 13"),
+                    ([#"{"rule":"seats","key":"ann","startMonth":2}"#], 422, "per year"),
+                    ([#"{"rule":"seats","key":"ann"}"#], 422, "erase"), ([first], 422, "earlier one"),
+                    ((1...16).map { #"{"rule":"seats","key":"k\#($0)","erase":true}"# }, 422, "at most 16"),
                 ]
                 for (others, status, cause) in wrong {
                     let answer: HTTPAnswer = try change([first] + others, in: cluster)

@@ -51,7 +51,7 @@ private let second: Int64 = 1_000_000_000
         ("quota: {tokens: 5, per: month, startDay: 32}", "write 31 for the last day"),
         ("quota: {tokens: 5, per: week, startDay: 1}", "monday to sunday"),
         ("quota: {tokens: 5, per: week, startDay: tusday}", "did you mean 'tuesday'?"),
-        ("quota: {tokens: 5, per: day, startDay: 1}", "only weeks and months"),
+        ("quota: {tokens: 5, per: day, startDay: 1}", "only weeks, months and years"),
         ("quota: {tokens: 5, per: 24h, timeZone: UTC}", "is a duration"),
         ("quota: {tokens: 5, per: day, aligned: true}", "belongs to durations"),
         ("quota: 5/day, blockFor: 0s", "from 1ms to 36 years"),
