@@ -1,11 +1,11 @@
 """A client of Millrace, the distributed rate limiter. Begin with `Client` or `AsyncClient`."""
 
-from ._answers import Decision, KeyState, Limit, Notice, Refund, Refused, Settlement, Usage
+from ._answers import Decision, KeyState, Limit, Notice, Refund, Refusal, Refused, Settlement, Usage
 from ._asgi import ASGIMiddleware
 from ._asyncio import AsyncClient, AsyncReservation, AsyncSlot
 from ._blocking import Client, Reservation, Slot
 from ._calls import Permit
-from ._changes import KeyChange
+from ._changes import Change, KeyChange
 from ._errors import (
     ClusterFull,
     InvalidCall,
@@ -28,6 +28,7 @@ __all__ = [
     "AsyncClient",
     "AsyncReservation",
     "AsyncSlot",
+    "Change",
     "Client",
     "ClusterFull",
     "Decision",
@@ -44,6 +45,7 @@ __all__ = [
     "Overloaded",
     "Permit",
     "Refund",
+    "Refusal",
     "Refused",
     "Reservation",
     "Settlement",

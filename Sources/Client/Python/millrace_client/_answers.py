@@ -149,6 +149,18 @@ class Refund:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Refusal:
+    """A call that a limit of the key has refused."""
+
+    at: datetime
+    refused_by: Literal["rate", "quota", "block", "room"]
+    """It is "room" if the key was new, and its limit had no room for more keys."""
+    per: str | None
+    """The period of the quota that has refused, such as "month", if the node knows it."""
+    cost: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class KeyState:
     """A key's plan, terms and usage."""
 
@@ -175,6 +187,9 @@ class KeyState:
     cap: int | None = None
     kept_terms: tuple[str, ...] = ()
     """After a change of plan, the key's own terms that still override it: "quota" and "cap"."""
+    start_month: int | None = None
+    recent_refusals: tuple[Refusal, ...] = ()
+    """Up to 10 of the key's last refusals that the nodes remember, newest first. Only `key_state` returns them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -295,12 +310,14 @@ def key_state_of(body: dict[str, Any], key: str | None = None) -> KeyState:
         limits=tuple(map(_limit_of, body["limits"])),
         credits=body.get("credits", 0),
         start_day=body.get("startDay"),
+        start_month=body.get("startMonth"),
         time_zone=body.get("timeZone"),
         quota=tuple(body.get("quota", ())),
         visitor_key=body.get("visitorKey"),
         overage=body.get("overage"),
         cap=body.get("cap"),
         kept_terms=tuple(body.get("keptTerms", ())),
+        recent_refusals=tuple(map(_refusal_of, body.get("recentRefusals", ()))),
     )
 
 
@@ -335,6 +352,12 @@ def notice_of(entry: dict[str, Any]) -> Notice:
 
 def _is_replayed(answer: Answer) -> bool:
     return answer.headers.get(REPLAYED_FIELD) == "true"
+
+
+def _refusal_of(body: dict[str, Any]) -> Refusal:
+    return Refusal(
+        at=datetime.fromisoformat(body["at"]), refused_by=body["refusedBy"], per=body.get("per"), cost=body["cost"]
+    )
 
 
 def _limit_of(body: dict[str, Any]) -> Limit:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
 from types import GenericAlias, TracebackType
@@ -39,11 +39,13 @@ class AsyncReservation(BaseReservation):
         self._driver = driver
 
     @overload
-    async def commit(self, actual: int) -> Settlement: ...
+    async def commit(self, actual: int, *, labels: Mapping[str, str] | None = None) -> Settlement: ...
     @overload
-    async def commit(self, actual: Sequence[int]) -> list[Settlement]: ...
-    async def commit(self, actual: int | Sequence[int]) -> Settlement | list[Settlement]:
-        return await self._driver.finish(self._hold.commit(actual))
+    async def commit(self, actual: Sequence[int], *, labels: Mapping[str, str] | None = None) -> list[Settlement]: ...
+    async def commit(
+        self, actual: int | Sequence[int], *, labels: Mapping[str, str] | None = None
+    ) -> Settlement | list[Settlement]:
+        return await self._driver.finish(self._hold.commit(actual, labels))
 
     async def cancel(self) -> None:
         await self._driver.finish(self._hold.cancel())
@@ -169,6 +171,7 @@ class AsyncClient(BaseClient):
     key_state = _call(Calls.key_state)
     set_key = _call(Calls.set_key)
     set_keys = _call(Calls.set_keys)
+    change = _call(Calls.change)
     grant = _call(Calls.grant)
     reset = _call(Calls.reset)
     delete_key = _call(Calls.delete_key)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ssl
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import GenericAlias
 from typing import Concatenate, ParamSpec, Self, TypeVar, overload
 
@@ -34,11 +34,13 @@ class Reservation(BaseReservation):
         self._driver = driver
 
     @overload
-    def commit(self, actual: int) -> Settlement: ...
+    def commit(self, actual: int, *, labels: Mapping[str, str] | None = None) -> Settlement: ...
     @overload
-    def commit(self, actual: Sequence[int]) -> list[Settlement]: ...
-    def commit(self, actual: int | Sequence[int]) -> Settlement | list[Settlement]:
-        return self._driver.run(self._hold.commit(actual))
+    def commit(self, actual: Sequence[int], *, labels: Mapping[str, str] | None = None) -> list[Settlement]: ...
+    def commit(
+        self, actual: int | Sequence[int], *, labels: Mapping[str, str] | None = None
+    ) -> Settlement | list[Settlement]:
+        return self._driver.run(self._hold.commit(actual, labels))
 
     def cancel(self) -> None:
         self._driver.run(self._hold.cancel())
@@ -124,6 +126,7 @@ class Client(BaseClient):
     key_state = _call(Calls.key_state)
     set_key = _call(Calls.set_key)
     set_keys = _call(Calls.set_keys)
+    change = _call(Calls.change)
     grant = _call(Calls.grant)
     reset = _call(Calls.reset)
     delete_key = _call(Calls.delete_key)

@@ -1,13 +1,14 @@
 """The requests that end a reservation."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Literal, TypeAlias
 
 from ._answers import Decision, Refused, Settlement, decision_of, reason_for
 from ._cluster import Cluster
-from ._encoding import MAXIMUM_ID_BYTES, call_id, present, target
+from ._encoding import MAXIMUM_ID_BYTES, call_id, checked_labels, present, target
 from ._errors import ClusterFull, InvalidCall
 from ._exchange import Answer, Call, Lane
+from ._labels import check_together
 from ._steps import Steps, now
 from ._undo import Invocation
 
@@ -46,7 +47,10 @@ class Booking:
         only = {name: request[name] for name in ("rule", "key", "cost", "plan") if name in request}
         self._permits: list[dict[str, Any]] = request.get("permits", [only])
         self.reserved: list[int] = [permit["cost"] for permit in self._permits]
-        self._labels = request.get("labels")
+        self._labels: dict[str, str] = request.get("labels", {})
+        self._commit_labels: dict[str, str] = {}
+        self._label_complaint: str | None = None
+        """Why a node has refused the commit's labels, until the caller is told."""
         # A node that was cut off has kept the reservation to itself.
         self._node = answer.node if self.decision.isolated else None
 
@@ -54,6 +58,12 @@ class Booking:
     def is_withdrawn(self) -> bool:
         """The application has undone it."""
         return self._invocation.is_withdrawn
+
+    def relabel(self, labels: Mapping[str, str] | None) -> None:
+        """Gives labels to the commit and its charges. The check comes now, since a charge may precede the commit."""
+        if new := checked_labels(labels):
+            check_together(self._labels | new)
+            self._commit_labels = new
 
     def cancel(self, timeout: float) -> Steps[None]:
         answer = yield from self._settle("cancel", None, timeout)
@@ -83,7 +93,7 @@ class Booking:
             except ClusterFull:  # The commit needs no room, so the reserved tokens need not wait.
                 self._lacked_room = True
         charges = []
-        answer = self._accepted or (yield from self._settle("commit", {"actual": self._as_sent(committed)}, timeout))
+        answer = self._accepted or (yield from self._send_commit(committed, timeout))
         if self._lacked_room and answer.status == 200:
             self._accepted = answer
         billed = answer.body.get("billed")
@@ -92,6 +102,7 @@ class Booking:
                 answer.checked()
             if any(costs) and (successor := (yield from self._reserve_anew(timeout))):
                 successor._rest = self._rest or successor._rest
+                successor.relabel(self._commit_labels)
                 return (yield from successor.commit(costs, timeout))
             billed = len(costs) * [0]
         if billed is not None:  # The node has not taken this commit, so the client charges what is missing.
@@ -105,6 +116,7 @@ class Booking:
             returned = answer.checked()["returned"] if len(costs) > 1 else [answer.checked()["returned"]]
         for tokens, charge in charges:
             _require(charge, tokens)
+        self._report_lost_labels()
         is_late = answer.body.get("afterFinalBill", False)
         return [
             Settlement(committed=part, returned=unused, charged=extra, after_final_bill=is_late)
@@ -120,6 +132,25 @@ class Booking:
             Settlement(committed=part, returned=held - part, charged=max(cost, billed) - part, after_final_bill=False)
             for part, held, cost, billed in zip(committed, self.reserved, costs, paid, strict=True)
         ]
+
+    def _send_commit(self, committed: list[int], timeout: float) -> Steps[Answer]:
+        """If the node refuses the labels, the tokens are committed without them.
+
+        Another holder of the idempotency key may have reserved with other labels, and a node of 0.5.0 takes none.
+        """
+        body = {"actual": self._as_sent(committed)}
+        if labels := self._commit_labels:
+            answer = yield from self._settle("commit", body | {"labels": labels}, timeout)
+            if answer.problem != "malformed-request":
+                return answer
+            # The end of the node's text says that the reservation is still open, which will no longer be true.
+            self._commit_labels, self._label_complaint = {}, str(answer.body.get("detail")).partition(";")[0]
+        return (yield from self._settle("commit", body, timeout))
+
+    def _report_lost_labels(self) -> None:
+        complaint, self._label_complaint = self._label_complaint, None
+        if complaint:
+            raise InvalidCall(f"the job was committed without its labels: {complaint}", "labels-refused", 400)
 
     def _is_open(self, timeout: float) -> Steps[bool]:
         """Whether nobody else has ended it. A commit with a list of the wrong length tells, and changes nothing."""
@@ -151,7 +182,8 @@ class Booking:
         if not any(costs):
             return Decision(allowed=True)
         permits = [{**permit, "cost": cost} for permit, cost in zip(self._permits, costs, strict=True)]
-        body = ({"permits": permits} if len(permits) > 1 else permits[0]) | present(labels=self._labels)
+        labels = self._labels | self._commit_labels
+        body = ({"permits": permits} if len(permits) > 1 else permits[0]) | present(labels=labels or None)
         call = Call("POST", target("charge"), ("charged", "allowed"), body, self._id_of_charge(step), lane=Lane.FIRST)
         return decision_of((yield from self._cluster.ask(call, timeout)))
 

@@ -8,7 +8,7 @@ from typing import Any, Literal, Unpack
 
 from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
 from ._booking import Booking
-from ._changes import KeyChange, fields_of
+from ._changes import Change, KeyChange, entry_for, fields_of
 from ._encoding import (
     call_id,
     checked_count,
@@ -258,6 +258,20 @@ class Calls:
         body = {"keys": {checked_key(key): fields_of(change) for key, change in changes.items()}}
         path = target("rules", rule_segment(rule), "keys")
         call = Call("PUT", path, ("changed",), body, call_id(idempotency_key), is_large=True)
+        return int((yield from self._cluster.ask(call, timeout)).checked()["changed"])
+
+    def change(
+        self, changes: Sequence[Change], *, idempotency_key: str | None = None, timeout: float | None = None
+    ) -> Steps[int]:
+        """Changes or erases up to 16 different keys under any rules, all or none, and returns their number.
+
+        Each change names its key, and has the fields of `set_key`, as in {"rule": "api", "key": "ann", "plan": "pro"}.
+        With "erase": True in place of those fields, it does what `delete_key` does.
+
+        A repeat with the same `idempotency_key` must have the changes in the same order.
+        """
+        body = {"changes": [entry_for(change) for change in changes]}
+        call = Call("POST", target("changes"), ("changed",), body, call_id(idempotency_key))
         return int((yield from self._cluster.ask(call, timeout)).checked()["changed"])
 
     def grant(

@@ -1,9 +1,11 @@
 """The fields of a change of a key."""
 
+from collections.abc import Mapping
 from datetime import date, timedelta
-from typing import Any, TypedDict
+from typing import Any, Required, TypedDict
 
-from ._encoding import duration_text, time_text
+from ._encoding import checked_key, duration_text, time_text
+from ._errors import InvalidCall
 
 
 class KeyChange(TypedDict, total=False):
@@ -22,6 +24,8 @@ class KeyChange(TypedDict, total=False):
     block_for: str | float | timedelta | None
     """A duration, such as "1h", seconds or a timedelta."""
     start_day: int | None
+    start_month: int | None
+    """The month in which the key's years begin, from 1 to 12. With it, `start_day` counts for years too."""
     time_zone: str | None
     quota: str | list[str] | None
     """The key's own quotas, such as "50000/month"."""
@@ -33,10 +37,19 @@ class KeyChange(TypedDict, total=False):
     """Replaces the credits that it has left."""
 
 
+class Change(KeyChange, total=False):
+    """One part of `change`: a rule and a key, with either the fields of a `KeyChange` or `"erase": True`."""
+
+    rule: Required[str]
+    key: Required[str]
+    erase: bool
+
+
 _JSON_NAMES = {
     "block_for": "blockFor",
     "new_window": "newWindow",
     "start_day": "startDay",
+    "start_month": "startMonth",
     "then_new_window": "thenNewWindow",
     "time_zone": "timeZone",
 }
@@ -53,3 +66,11 @@ def fields_of(change: KeyChange) -> dict[str, Any]:
     if "block_for" in change:
         fields["blockFor"] = duration_text("block_for", change["block_for"])
     return fields
+
+
+def entry_for(change: Change) -> dict[str, Any]:
+    """An entry of the list for /v1/changes."""
+    if not (isinstance(change, Mapping) and "rule" in change and "key" in change):
+        raise InvalidCall("""'changes' must be a list of dicts, such as {"rule": "api", "key": "ann", "plan": "pro"}""")
+    checked_key(change["key"])
+    return fields_of(change)

@@ -2,7 +2,7 @@
 
 import threading
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Literal, TypeAlias
 
@@ -49,6 +49,7 @@ class Hold:
         """What the cluster has been told to bill."""
         self._paying = threading.Lock()
         self._is_interrupted = False
+        self._had_wrong_labels = False
         if booking.decision:
             backlog.watch(self)
 
@@ -78,11 +79,19 @@ class Hold:
         if self._reports is None and self.start and not self.booking.ended:
             self._reports = self.start(progress.report(self.booking.report))
 
-    def commit(self, actual: int | Sequence[int]) -> Steps[Settlement | list[Settlement]]:
+    def commit(
+        self, actual: int | Sequence[int], labels: Mapping[str, str] | None = None
+    ) -> Steps[Settlement | list[Settlement]]:
         """Counts `actual` tokens. Unused tokens go back, and tokens above the reservation are charged.
 
         For several permits, `actual` is a list in their order, which gets a list of results. One number counts for
         each of them, and needs permits that have reserved the same cost.
+
+        `labels` replace the reservation's of the same name, for the whole job. If they are wrong, or too many together
+        with those, it raises `InvalidCall`, and the reservation stays open. Commit again then. Otherwise `actual` is
+        billed without these labels when the block is left, or when you drop the reservation. If only the node finds
+        them too many, the tokens are committed without them, and the error has the code "labels-refused". In a repeat
+        of a commit, the first one's labels count.
 
         After `Unavailable`, the commit goes on in the background, and it is safe to commit again with the same
         `actual`. A commit after the reservation's expiry counts too. With `on_expiry="all"`, it must come within an
@@ -96,7 +105,9 @@ class Hold:
         costs = self._counts("actual", actual)
         if self._end not in (None, costs):
             raise self._over()
-        self._commit = self._commit or self._payment(costs)
+        if self._commit is None:
+            self._relabel(labels, costs)
+            self._commit = self._payment(costs)
         each = yield from self._finish(costs, self._commit, self._commit)
         if _is_list(actual):
             return each
@@ -112,7 +123,7 @@ class Hold:
         booking = self.booking
         if self._paid is not None:
             self._end = self._end or "cancelled"
-        elif booking.decision and not (booking.ended or booking.is_withdrawn):
+        elif booking.decision and not (booking.ended or booking.is_withdrawn or self._had_wrong_labels):
             yield from self._finish("cancelled", booking.cancel, booking.cancel_or_undo)
 
     def leave(self, *, has_failed: bool) -> Steps[None]:
@@ -156,6 +167,15 @@ class Hold:
             # The garbage collector may yet run a generator's `finally`, which may commit.
             self._paid = len(self.booking.reserved) * [0]
             self._backlog.add(f"the undo of the reservation {self.booking.id}", self.booking.undo)
+
+    def _relabel(self, labels: Mapping[str, str] | None, costs: list[int]) -> None:
+        """The work is done even if its labels are wrong. As progress, its tokens are billed however it ends."""
+        try:
+            self.booking.relabel(labels)
+        except InvalidCall:
+            progress = self._progress or Progress(self.booking.reserved, self.booking.ttl, self._expires_at)
+            progress.used, self._progress, self._had_wrong_labels = costs, progress, True
+            raise
 
     def _new_progress(self) -> Progress:
         # The node does not say how much was committed, so the rest could not be charged.
