@@ -146,6 +146,13 @@ def test_only_calls_before_the_replay_can_have_used_a_quota_twice():
     assert loss([], lost, [*present, ("replay", "lost-quota", -30, 30)]).double_quota == {}
 
 
+def test_an_expiry_that_a_second_restore_has_lost_does_not_bring_the_reservations_labels_back():
+    lines = entries([[("reserve", "a", -80)], [("commit", "a", 30)], [("expire", "a", 80)], [("expire", "a", 80)]])
+    for place, model in ((1, "small"), (2, "large")):
+        lines[place] = lines[place]._replace(detail=json.dumps({"model": model}))
+    assert [one.labels for one in loss_of(lines).corrections] == [{"model": "small"}]
+
+
 TRIAL = {"plan": "pro", "until": "2027-02-01T00:00:00Z", "then": "free"}
 
 

@@ -99,6 +99,39 @@ def test_every_kind_of_change_comes_back_after_each_of_two_restores(nodes, limit
         assert archive.replay("--dry-run") == "would repair 0 keys\n"
 
 
+def test_the_labels_of_lost_commits_come_back_after_each_of_two_restores(nodes, limiter, archive):
+    def reserve(job):
+        return limiter.reserve("api", job, 20, ttl=4, on_expiry="all", labels={"model": "large"}, idempotency_key=job)
+
+    held = {actual: reserve(f"held-{actual}") for actual in (5, 20)}
+    nodes.back_up("backup")
+    for actual, reservation in (held | {30: reserve("new")}).items():
+        reservation.commit(actual, labels={"model": "small"})
+    archive.copy()
+    for options in ([], ["--adopt"]):
+        nodes.restore("backup")
+        eventually(lambda: not limiter.key_state("api", "held-20").limits[0].reserved)
+        archive.copy(*options)
+        archive.replay()
+        jobs = archive.sql("SELECT tokens, labels->>'model' FROM millrace_items ORDER BY position")
+        assert jobs == [(5, "small"), (20, "small"), (30, "small")]
+
+
+def test_a_year_begins_on_the_keys_own_date_again(nodes, limiter, archive):
+    assert nodes.ask(0, "PUT", "/v1/rules/annual", {"quota": "900/year", "journal": "year"})[0] in (200, 201)
+    nodes.back_up("backup")
+    contract = {"rule": "annual", "key": "ann", "start_month": 2, "start_day": 29}
+    limiter.change([{"rule": "api", "key": "ann", "plan": "pro"}, contract])
+    limiter.acquire("annual", "ann", 800)
+    archive.copy()
+    assert archive.select("terms", "kind = 'terms'") == [{"plan": "pro"}, {"startMonth": 2, "startDay": 29}]
+    rows = list(limiter.usage("annual"))
+    nodes.restore("backup")
+    assert archive.replay().endswith("repaired 2 keys: nothing is left\n")
+    assert (limiter.key_state("annual", "ann").start_month, list(limiter.usage("annual"))) == (2, rows)
+    archive.verify()
+
+
 def test_two_replays_at_once_count_each_job_once(nodes, limiter, archive):
     nodes.back_up("backup")
     with ThreadPoolExecutor(8) as pool:

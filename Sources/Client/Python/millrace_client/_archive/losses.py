@@ -136,7 +136,9 @@ def _usage(name: str | None, job: Job) -> _Usage:
     # The cluster may have chosen another window for a correction. What it lacked in credits has become overage.
     if not owed or (job.replays and credits <= 0 and sum(line.tokens for line in owed) == 0):
         return _Usage([], -credits)
-    details = [line.detail for line in job.lines if line.detail and name is not None]
+    # An expiry after a restore has the reservation's labels, which a lost commit may have replaced.
+    lines = sorted(job.lines, key=lambda line: line.kind != "expire")
+    details = [line.detail for line in lines if line.detail and name is not None]
     labels = json.loads(details[-1]) if details else {}
     rows: dict[tuple[float, str | None, float], Correction] = {}
     for line in owed:

@@ -94,7 +94,21 @@ SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS jo
 FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits'
 GROUP BY rule, key, window_start, job, plan HAVING bool_or(lost_at IS NULL);
 """
-_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES, _PLANS, _READER_AND_REPLAYS)
+_LABELS_OF_COMMITS = f"""
+-- An expiry after a restore has the reservation's labels, which a lost commit may have replaced.
+CREATE OR REPLACE VIEW millrace_items AS
+SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS job, min(at) AS at,
+    (array_agg(labels ORDER BY kind = 'expire', position DESC) FILTER (WHERE labels IS NOT NULL))[1] AS labels,
+    sum(tokens) FILTER (WHERE lost_at IS NULL)::bigint AS tokens,
+    -sum(credits) FILTER (WHERE lost_at IS NULL)::bigint AS from_credits,
+    coalesce(
+        bool_or(kind = 'expire') FILTER (WHERE lost_at IS NOT NULL AND kind IN ('commit', 'cancel', 'expire', 'undo')),
+        bool_or(kind = 'expire')) AS expired,
+    min(position) AS position, plan
+FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits'
+GROUP BY rule, key, window_start, job, plan HAVING bool_or(lost_at IS NULL);
+"""
+_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES, _PLANS, _READER_AND_REPLAYS, _LABELS_OF_COMMITS)
 """Each leads to the next version. None may change once it is released, or take longer for a large archive."""
 _RELATIONS = """
     SELECT oid FROM pg_class WHERE oid IN (SELECT to_regclass(name) FROM unnest(

@@ -7,7 +7,7 @@ from .database import Connection
 from .failure import Exit, Failure
 from .source import Line
 
-VERSION = 4
+VERSION = 5
 
 COLUMNS = (
     *("position", "number", "at", "kind", "rule", "key", "id", "labels", "made_by", "window_start"),
