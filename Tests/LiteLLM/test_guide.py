@@ -1,0 +1,24 @@
+"""The guide docs/guides/litellm.md does what it says."""
+
+from pathlib import Path
+
+from gateway import EXAMPLE, SETTINGS
+from upstream import Upstream
+
+from guide import Step, follow, steps_of
+from real_nodes import ROOT, free_dev_offset
+
+
+def test_the_guide_prints_what_it_shows(upstream: Upstream, tmp_path: Path) -> None:
+    install, *steps = steps_of("litellm")
+    (pin,) = (line for line in (ROOT / ".ci/requirements-litellm.txt").read_text().split() if "litellm" in line)
+    assert pin in install.command
+    offset = free_dev_offset()
+    for step in steps:
+        step.command = (
+            step.command.replace("~/millrace/docs/examples/litellm", str(EXAMPLE))
+            .replace("https://HOST/v1", upstream.url)
+            .replace("millrace dev", f"millrace dev --nodes 1 --port-offset {offset}")
+        )
+    settings = Step("export " + " ".join(f"{name}='{value}'" for name, value in SETTINGS.items()))
+    follow([settings, *steps], 3 * [f"127.0.0.1:{8081 + offset}"], tmp_path)
