@@ -8,7 +8,7 @@ extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct CustomerAcrossRulesTests {
         private let rules: String = """
-            {"rules":[{"name":"api","quota":"10/year","journal":"720h","plans":{"pro":{"quota":"90/year"}}},
+            {"rules":[{"name":"api","quota":"10/year","journal":"year","plans":{"pro":{"quota":"90/year"}}},
             {"name":"seats","quota":"2/720h","plans":{"pro":{"quota":"9/720h"}}},
             {"name":"guard","rate":"1/h","burst":1}]}
             """
@@ -49,9 +49,11 @@ extension SystemTests {
                 let renewal: [String] = [first, #"{"rule":"seats","key":"ann","newWindow":true}"#]
                 #expect(try change(renewal, in: cluster, id: "order").body.contains(#"{"changed":2}"#))
                 try desk.run("key plan api ann --remove")
-                #expect(try change(renewal, in: cluster, id: "order").status == 200 && plans() == [nil, nil])
                 #expect(
-                    try change([first, #"{"rule":"seats","key":"b","cap":1}"#], in: cluster, id: "order").status == 422)
+                    try change(renewal.reversed(), in: cluster, id: "order").status == 200 && plans() == [nil, nil])
+                #expect(
+                    try change([first, #"{"rule":"seats","key":"ann","cap":1}"#], in: cluster, id: "order").status
+                        == 422)
             }
         }
 

@@ -48,6 +48,26 @@ extension SystemTests {
             }
         }
 
+        @Test("It shows the last refusals, and erases a customer from several rules")
+        func refusals() throws {
+            try SupportDesk.run(rules: Self.rules) { desk in
+                let rules: [String] = ["api", "exports", "llm"]
+                for rule in rules { try desk.send("PUT /v1/rules/\(rule)/keys/acme", #"{"plan":"free"}"#) }
+                try desk.spend(2, of: "acme", in: "exports")
+                let call: String = #"{"rule":"exports","key":"acme","cost":2}"#
+                #expect(try HTTPCall.send("POST /v1/acquire", port: desk.node.httpPort, body: call).status == 429)
+                try desk.open("#key=acme") { browser in
+                    try browser.wait(for: "A request for 2 tokens, refused by its quota per day", in: "#refusals")
+                    try browser.expectAccessible()
+                    for button in ["#erase", "#field-also-api", "#editor-submit"] { try browser.click(button) }
+                    try browser.wait(for: "is erased from exports, api", in: "#outcome")
+                    #expect(
+                        try rules.map { try desk.state(of: "acme", in: $0)["plan"] as? String } == [nil, nil, "free"])
+                    #expect(try browser.console() == [])
+                }
+            }
+        }
+
         @Test("It shows reserved tokens and the journal's backlog, and lets a trial end into a new window")
         func trial() throws {
             try SupportDesk.run(rules: Self.rules) { desk in

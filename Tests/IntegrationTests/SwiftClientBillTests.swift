@@ -125,7 +125,8 @@ extension SystemTests {
                     try await client.grant("api", key: "k", tokens: 5, lasting: true, idempotencyKey: "f")
                     let result: MillraceClient.ReserveResult = try await client.reserveAll(
                         permits, for: .seconds(600), idempotencyKey: "g", labels: labels)
-                    try await client.change([.cap("api", key: "k", to: nil), .erase("api", key: "other")])
+                    try await client.change(
+                        [.cap("api", key: "k", to: nil), .erase("api", key: "other")], idempotencyKey: "h")
                     if case .reserved(let reservation) = result { try reservation.commit([2], labels: ["m": "small"]) }
                     application.running.cancel()
                     try await application.running.value
@@ -137,7 +138,7 @@ extension SystemTests {
                 #expect(
                     lines == [
                         "call a large 1", "undo a large -1", "call b large 1", "call c large 2", "charge d large 3",
-                        "charge e large 2", "credits f - 0", "reserve g large 2", "terms - - 0", "erase - - 0",
+                        "charge e large 2", "credits f - 0", "reserve g large 2", "terms h - 0", "erase - - 0",
                         "commit g small 0",
                     ])
             }

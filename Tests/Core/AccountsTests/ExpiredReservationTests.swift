@@ -32,6 +32,24 @@ struct ExpiredReservationTests {
         #expect(log.bill == ["- 12 0 0"] && log.undo() == .committed)
     }
 
+    @Test func theLabelsOfALateCommitReachBothRows() throws {
+        expire(progress: 5)
+        log.change(.newWindow)
+        let labels = try CallNote(ofCommit: [(Array("model".utf8), Array("small".utf8))])
+        log.apply([.end(reservation: 1, actual: .all(12), labels: labels)])
+        let lines: [JournalLine] = log.journal().entries.map(\.line).filter { $0.kind == .commit }
+        #expect(lines.map { [$0.figures?.tokens, $0.figures?.usedAfter] } == [[7, 7], [0, 5]])
+        #expect(lines.allSatisfy { $0.note?.contents.labels.count == 1 })
+    }
+
+    @Test func oneRequestBeginsNoTwoWindowsOfAKey() {
+        expire(progress: 5)
+        let actions: [KeyRequest.Action] = [.newWindow, .used(40, per: nil), .newWindow]
+        let request = KeyRequest(rule: "api", items: actions.map { .init(key: Array("k".utf8), action: $0) })
+        log.apply([.change(request, by: .unknown)])
+        #expect(log.bill == ["- 5 0 0"])
+    }
+
     @Test func itDoesSoAfterManyOtherExpiries() {
         expire()
         log.snapshotInterval = 1_000

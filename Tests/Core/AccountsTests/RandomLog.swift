@@ -118,7 +118,6 @@ struct RandomLog: ~Copyable {
 
     private mutating func operations() -> [AccountOperation] {
         if format >= 14, one(in: 6) { return invocation() }
-        if format >= 15, one(in: 30) { return [.release([IdempotencyKey("job \(random.below(40))")!.automatic])] }
         switch random.below(format >= 12 ? 100 : 66) {
         case 0..<40: return [.request(request(isWhole: format >= 13 && !one(in: 8)))]
         case 40..<46: return [.request(requestOfCaller())]
@@ -181,8 +180,9 @@ struct RandomLog: ~Copyable {
         return request
     }
 
-    /// A call with an attempt, an undo, or progress.
+    /// A call with an attempt, an undo, progress, or the release of an automatic id.
     private mutating func invocation() -> [AccountOperation] {
+        if format >= 15, one(in: 6) { return [.release([IdempotencyKey("job \(random.below(40))")!.automatic])] }
         if one(in: 3), !invoked.isEmpty, case let (call, rule) = random.pick(Array(invoked.suffix(4))) {
             return [call.undo(ledger, rule: rule)]
         }

@@ -33,7 +33,8 @@ struct PlanTests {
         for period in valid { #expect(try Quota(tokens: Quota.maximumTokens, per: period).period == period) }
         let invalid: [Period] = [
             .duration(shortest - 1), .duration(longest + 1), .aligned(0), .calendar(.week, startDay: 8),
-            .calendar(.month, startDay: 0), .calendar(.month, startDay: 32), .calendar(.year, startDay: 2),
+            .calendar(.month, startDay: 0), .calendar(.month, startDay: 32), .calendar(.day, startDay: 2),
+            .calendar(.year, startDay: 32), .calendar(.year, startMonth: 13), .calendar(.month, startMonth: 2),
         ]
         for period in invalid { #expect(throws: RuleError.self) { try Quota(tokens: 1, per: period) } }
         for tokens in [-1, Quota.maximumTokens + 1] {

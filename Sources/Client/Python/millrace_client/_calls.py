@@ -267,8 +267,6 @@ class Calls:
 
         Each change names its key, and has the fields of `set_key`, as in {"rule": "api", "key": "ann", "plan": "pro"}.
         With "erase": True in place of those fields, it does what `delete_key` does.
-
-        A repeat with the same `idempotency_key` must have the changes in the same order.
         """
         body = {"changes": [entry_for(change) for change in changes]}
         call = Call("POST", target("changes"), ("changed",), body, call_id(idempotency_key))

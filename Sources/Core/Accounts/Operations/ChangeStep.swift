@@ -10,6 +10,8 @@ struct ChangeStep {
     private let policy: AccountPolicy
     /// The account of each item.
     let accounts: [BucketID]
+    /// The account under which its idempotency key is remembered.
+    var scope: BucketID
 
     /// Nil if there is no such rule. The keys of a deleted rule can still be erased.
     init?(_ request: KeyRequest, by author: String = "", _ books: Books) {
@@ -21,12 +23,13 @@ struct ChangeStep {
         else { return nil }
         (self.request, self.author, self.rule, self.policy) = (request, author, rule, policy)
         accounts = request.items.map { now.account(of: $0.key.span.bytes, rule: rule) }
+        scope = accounts[0]
     }
 
     /// The answer to a request that is invalid or a repeat, whatever its keys have; nil for any other.
     func earlyAnswer(_ calls: borrowing CallMemory, at now: Moment) -> KeyAnswer? {
         if let reason = policy.refusal(ofPlan: request.plan, rule: request.rule) { return .refused(reason) }
-        if case .known(let known, let result) = calls.recall(CallID(of: request), in: accounts[0], at: now) {
+        if case .known(let known, let result) = calls.recall(CallID(of: request), in: scope, at: now) {
             return known == .replayed ? answer(returning: Int64(clamping: result), isReplayed: true) : .conflict
         }
         return nil
@@ -55,7 +58,7 @@ struct ChangeStep {
         let returned: Int64 = if case .refund(let tokens)? = records.first?.item.action { tokens } else { 0 }
         if let call = CallID(of: request) {
             calls.remember(
-                call, in: accounts[0], under: books.rules.policies[rule], result: UInt64(returned),
+                call, in: scope, under: books.rules.policies[rule], result: UInt64(returned),
                 isGrant: request.isLikeGrant, at: books.now)
         }
         return (answer(returning: returned, isReplayed: false), records)
@@ -152,9 +155,13 @@ extension KeyRequest.Action {
 extension CallID {
     package init?(of request: KeyRequest) {
         guard let key = request.idempotencyKey, !request.isReadOnly else { return nil }
-        var writer = ByteWriter()
-        for item in request.items { writer.write(item) }
-        for other in request.others { writer.write(other) }
-        self.init(key, ofChanges: writer.bytes)
+        let parts: [[UInt8]] = request.parts.map { part in
+            var writer = ByteWriter()
+            if !request.others.isEmpty { writer.write(part.rule) }
+            for item in part.items { writer.write(item) }
+            return writer.bytes
+        }
+        // A repeat may have the parts in another order.
+        self.init(key, ofChanges: Array(parts.sorted { $0.lexicographicallyPrecedes($1) }.joined()))
     }
 }

@@ -8,8 +8,13 @@ struct ChangeSteps {
 
     /// Nil if one of the rules does not exist.
     init?(_ request: KeyRequest, by author: String = "", _ books: Books) {
-        all = ([request] + request.parts.dropFirst()).compactMap { ChangeStep($0, by: author, books) }
-        guard all.count == 1 + request.others.count else { return nil }
+        var steps: [ChangeStep] = ([request] + request.parts.dropFirst()).compactMap {
+            ChangeStep($0, by: author, books)
+        }
+        guard steps.count == 1 + request.others.count else { return nil }
+        // A repeat may have the parts in another order.
+        for other in steps.dropFirst() { steps[0].scope = min(steps[0].scope, other.scope) }
+        all = steps
     }
 
     /// Nil if all changes can be made.

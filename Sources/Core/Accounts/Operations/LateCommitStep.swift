@@ -44,13 +44,17 @@ struct LateCommitStep {
         for key in accounts.indices {
             books.notify(&accounts[key], spending: charged[key].value)
             var cause = Journal.Cause(isCancelled ? .cancel : .commit, note: note ?? reserved.note)
-            // New labels need a line, also if the expiry has billed just as much.
-            if note != nil, charged[key] == .zero, let part = parts.first(where: { $0.account == accounts[key].id }),
-                !part.counters.isEmpty, !part.isErased
+            let (id, isCharged): (BucketID, Bool) = (accounts[key].id, charged[key] != .zero)
+            if isCharged { books.save(accounts[key], as: cause) }
+            // New labels need a line in the row that the expiry has billed, also if that row does not change.
+            if note != nil, let part = parts.first(where: { $0.account == id }), !part.counters.isEmpty,
+                !part.isErased, !isCharged || part.progress > 0
             {
                 (cause.counted, cause.plan) = (part.time, part.plan)
+                books.save(isCharged ? books.load(id, rule: part.rule) : accounts[key], as: cause)
+            } else if !isCharged {
+                books.save(accounts[key], as: cause)
             }
-            books.save(accounts[key], as: cause)
         }
         return .ended(EndedReservation(reserved, actual: actual, results: results))
     }

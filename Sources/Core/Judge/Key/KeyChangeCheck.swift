@@ -17,7 +17,14 @@ package struct KeyChangeCheck {
 
     /// Nil if all changes can be made. `account` loads the key of the item with this number.
     package func refusal(loading account: (Int) -> Account) -> String? {
-        refusalOfPlansAndGrants(loading: account) ?? refusalOfTerms(loading: account)
+        refusalOfPlansAndGrants(loading: account) ?? refusalOfTerms(loading: account) ?? refusalOfNewWindows
+    }
+
+    /// All changes of a request have one time, and rows that end at one time cannot be told apart.
+    private var refusalOfNewWindows: String? {
+        let keys: [[UInt8]] = request.items.filter { $0.action == .newWindow }.map(\.key)
+        guard !now.semantics.lacksRows, Set(keys).count < keys.count else { return nil }
+        return "one request can begin only one new window of a key: name each key once"
     }
 
     private func plan(of item: KeyRequest.Item) -> PlanID { KeyChanges(at: now).plan(of: item, in: request, policy) }

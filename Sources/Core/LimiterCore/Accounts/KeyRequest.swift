@@ -151,7 +151,7 @@ public struct KeyRequest: Hashable, Sendable {
             return "\(all.count) keys cannot change together: name at most \(KeyRequest.maximumParts)"
         }
         for (i, part) in all.enumerated() {
-            if let fault = part.ownFault { return fault }
+            if let fault = part.ownFault { return "change \(i + 1): \(fault)" }
             let isChange: Bool = part.items.allSatisfy { item in
                 switch item.action {
                 case .show, .reset, .refund, .replay: false

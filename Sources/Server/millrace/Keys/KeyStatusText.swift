@@ -50,7 +50,6 @@ enum KeyStatusText {
 
     private static func reason(for refusal: KeyStatus.Refusal) -> String {
         switch refusal.refusedBy {
-        case "block": "while it was blocked"
         case "room": "for lack of memory for new keys"
         default: "by its \(refusal.refusedBy)" + (refusal.per.map { " per \($0)" } ?? "")
         }

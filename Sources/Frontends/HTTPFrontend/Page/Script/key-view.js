@@ -121,7 +121,7 @@ function showLimits(status) {
 }
 
 function describeRefusal({refusedBy, per, cost}) {
-  const reason = {block: 'while it was blocked', room: 'for lack of memory for new keys'}[refusedBy]
+  const reason = {room: 'for lack of memory for new keys'}[refusedBy]
     ?? `by its ${refusedBy}` + (per ? ' per ' + period(per) : '');
   return `A request for ${plural(cost, 'token')}, refused ${reason}`;
 }
