@@ -109,10 +109,17 @@ struct Books: Sendable {
         check(old, since: old)
     }
 
-    /// All named keys, for ``check(since:)`` after a step that changes them all. None in a release build.
+    /// The named keys, for ``check(since:)`` after a step of the clock. None in a release build.
+    ///
+    /// It leaves out those with a reservation that has outlasted a whole window: see the proof's known limits.
     func accountsToCheck() -> [Account] {
         guard checksAccounts.load(ordering: .relaxed) else { return [] }
-        return store.keys.customers.cells.ids.compactMap { load(named: $0).map { reloaded($0) } }
+        return store.keys.customers.cells.ids.compactMap { load(named: $0).map { reloaded($0) } }.filter { account in
+            !account.tallies.contains { tally in
+                guard let counter = tally.counter else { return false }
+                return holds.hasAny(in: tally.id, before: counter.start.moved(by: counter.start - counter.end))
+            }
+        }
     }
 
     func check(since accounts: [Account]) { for old in accounts { check(old, since: old) } }

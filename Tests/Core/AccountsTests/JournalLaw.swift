@@ -15,6 +15,15 @@ struct JournalLaw {
     private var stories: [Key: [String]] = [:]
     private(set) var checkedRows: Int = 0
 
+    /// Lines name a window by the second of its start, and two windows can begin in one second.
+    mutating func noteWindows(of key: KeyPage.Entry, under rule: String) {
+        let starts: Set<Int64> = Set(key.usage.map(\.start))
+        guard Set(starts.map(JournalLine.Figures.rounded)).count < starts.count else { return }
+        let name = Key(rule: rule, name: key.key)
+        unclear.insert(name)
+        (used[name], credits[name]) = (nil, nil)
+    }
+
     mutating func read(_ entry: JournalPage.Entry) {
         let line: JournalLine = entry.line
         guard line.kind != .terms else { return }

@@ -405,11 +405,18 @@ struct RandomLog: ~Copyable {
     private mutating func readJournal() {
         guard case .page(let page) = ledger.table.journal.page(after: cursor, top: .max, in: 1) else { return }
         cursor = page.next
+        let exports: [(rule: String, keys: [KeyPage.Entry])] = ledger.rules.map { ($0.name, export(of: $0)) }
+        for (rule, keys) in exports { for key in keys { law.noteWindows(of: key, under: rule) } }
         for entry in page.entries { law.read(entry) }
+        for key in exports[0].keys { law.check(key, rows: key.usage, of: "api") }
+    }
+
+    /// The rows of the journal's period.
+    private func export(of rule: Rule) -> [KeyPage.Entry] {
         var query = KeyQuery()
-        (query.usage, query.per) = (.since(0), ledger.rules[0].bookkeeping.journal)
-        guard query.per != nil, case .listed(let export) = ledger.table.page(query, ofRule: "api") else { return }
-        for key in export.keys { law.check(key, rows: key.usage, of: "api") }
+        (query.usage, query.per) = (.since(0), rule.bookkeeping.journal)
+        guard query.per != nil, case .listed(let page) = ledger.table.page(query, ofRule: rule.name) else { return [] }
+        return page.keys
     }
 
     private mutating func absorbExports() {

@@ -23,7 +23,10 @@ struct RecordedHashTests {
             0xd44a_520a_c081_8950, 0x7c6f_b6b7_29e1_b289, 0xc62d_0b5e_ed04_8792, 0xdb84_0995_5b27_13ce,
             0x04ac_24cc_59ca_092a, 0x1403_8c5b_1816_4f36,
         ],
-        15: [0, 0, 0, 0, 0, 0],
+        15: [
+            0xfb0a_4435_9cdb_99bb, 0x8145_4d68_8111_fdd5, 0x613a_0eed_68ec_5dd6, 0x809b_b90b_d97c_d148,
+            0xb032_6b2d_ff28_ea34, 0xc5ce_80d0_6712_4664,
+        ],
     ]
 
     /// One hash for each group of eight seeds. Some runs begin in the format before, and none ends before format 14.
