@@ -64,6 +64,13 @@ def test_the_archive_has_all_tokens_of_a_job_under_the_commits_labels(limiter, n
 
 
 @system
+def test_a_commit_of_a_fraction_fails_and_its_whole_tokens_are_billed(limiter, key):
+    with pytest.raises(InvalidCall, match="actual"), limiter.reserve("api", key, 100) as reservation:
+        reservation.commit(12.5)
+    assert bill(limiter, key) == (12, 0)
+
+
+@system
 def test_a_job_that_its_twin_has_cancelled_is_billed_under_the_commits_labels(limiter, key):
     first, twin = (limiter.reserve("api", key, 100, labels=ASKED, idempotency_key="job") for _ in range(2))
     twin.commit(0, labels={"model": "none"})

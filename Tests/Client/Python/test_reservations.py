@@ -45,7 +45,7 @@ def test_a_failed_cancel_does_not_hide_the_error_of_the_work(connect, mock, capl
         pass
 
 
-@pytest.mark.parametrize("actual", [None, -1, 1.5, True, "5"])
+@pytest.mark.parametrize("actual", [None, -1, -0.5, True, "5"])
 def test_a_commit_of_something_else_than_a_count_leaves_the_reservation_open(connect, mock, actual):
     mock.answers = [RESERVED, SETTLED]
     with pytest.raises(InvalidCall), connect(mock.addresses).reserve("llm", "ann", 900) as reservation:

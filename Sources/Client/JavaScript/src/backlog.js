@@ -3,8 +3,6 @@ import { atMost, pause } from "./signals.js";
 
 /** The number of chores that may wait. */
 const LIMIT = 10_000;
-/** The most chores that are sent at a time. */
-const LARGEST_ROUND = 64;
 /** After an hour, the cluster takes nothing back. */
 const LIFETIME_MS = 3_600_000;
 /** How long after the latest chore the pauses keep the process alive. */
@@ -117,7 +115,8 @@ class Queue {
       const done = round.length - failed.length;
       this.#count -= done;
       // A slow cluster gets only as many as it has managed. In an outage, one chore probes for all.
-      size = failed.length > 0 ? Math.max(1, done) : Math.min(size * 2, LARGEST_ROUND);
+      // Otherwise the rounds grow with the need. Chores go before new calls, so those cannot outrun their undos.
+      size = failed.length > 0 ? Math.max(1, done) : Math.max(size, 2 * done);
       failures = done > 0 ? 0 : failures + 1;
       if (failures > 0) {
         const ms = Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);

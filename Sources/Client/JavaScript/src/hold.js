@@ -40,7 +40,8 @@ export class Hold {
    */
   #end;
   /**
-   * The numbers of a commit whose labels were wrong. The work is done, so any other end than a new commit bills them.
+   * The whole tokens of a commit that had wrong labels or a fraction. The work is done, so any other end than a new
+   * commit bills them.
    * @type {number[] | undefined}
    */
   #due;
@@ -120,7 +121,7 @@ export class Hold {
   /** @type {(actual: unknown, options: API.CommitOptions) => Promise<API.Settlement[]>} */
   async commit(actual, options) {
     const noted = actual === undefined && this.#delivered && (Array.isArray(this.#end) ? this.#end : this.#delivered);
-    const costs = noted || this.#forEachPermit("actual", actual);
+    const costs = noted || this.#costsOf(actual);
     if (this.#end !== undefined && String(this.#end) !== String(costs)) {
       const how = Array.isArray(this.#end) ? `committed with ${this.#end.join(" and ")} tokens` : "cancelled";
       throw new InvalidCall(`the reservation was ${how} already; charge further tokens`);
@@ -128,6 +129,19 @@ export class Hold {
     if (this.#end === undefined) this.#relabel(options.labels, costs);
     this.#commit ??= this.#payment(costs);
     return this.#finish(costs, this.#commit, unattended(this.#commit), options);
+  }
+
+  /** @type {(actual: unknown) => number[]} */
+  #costsOf(actual) {
+    /** @type {(number: unknown) => unknown} */
+    const whole = (number) => (typeof number === "number" && number > 0 ? Math.floor(number) : number);
+    const due = this.#forEachPermit("actual", Array.isArray(actual) ? actual.map(whole) : whole(actual));
+    try {
+      return this.#forEachPermit("actual", actual);
+    } catch (error) {
+      if (this.#end === undefined) this.#due = due;
+      throw error;
+    }
   }
 
   /** @type {(labels: API.Labels | undefined, costs: number[]) => void} */

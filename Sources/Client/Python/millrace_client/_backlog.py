@@ -4,6 +4,7 @@ Threads repeat them, for both clients. So they outlive a cancelled task, and its
 """
 
 import atexit
+import math
 import os
 import queue
 import ssl
@@ -26,6 +27,9 @@ from ._steps import Sleep, Steps, T, now
 MAXIMUM_ENTRIES = 10_000
 MAXIMUM_PRECAUTIONS = 1000
 """A precaution is dropped if there are so many entries, so that it never takes the room of one that matters."""
+RELIEF_ENTRIES = 500
+"""From so many entries on, new calls help the threads."""
+RELIEF_SECONDS = 1
 MAXIMUM_THREADS = 8
 IDLE_SECONDS = 5
 FULL_PAUSE_SECONDS = 1
@@ -34,6 +38,7 @@ TURN_SECONDS = 10
 KEPT_SECONDS = 3600
 """The cluster takes no older call back."""
 CLOSING_SECONDS = 3
+"""Closing gives up if no entry is confirmed for this long, and after ten times as long in any case."""
 
 Task: TypeAlias = Callable[[float], Steps[T]]
 """Gets a timeout. It is called again if it raises `Unavailable`."""
@@ -74,6 +79,7 @@ class Crew:
         """Those that a full cluster has refused. They wait apart, since it still takes others, such as commits."""
         self._is_pausing = False
         self._threads = 0
+        self._confirmed_at = -math.inf
         # The garbage collector may end an abandoned call, which adds its undo, while this is held.
         self._lock = threading.RLock()
 
@@ -86,11 +92,29 @@ class Crew:
 
     def attend(self, entry: Entry, timeout: float) -> Steps[None]:
         """Lets a caller that waits for an entry try it once, if the threads are behind. Its client joins such calls."""
-        if len(self.entries) <= MAXIMUM_THREADS or entry.result.done() or not entry.turn.acquire(blocking=False):
+        if len(self.entries) > MAXIMUM_THREADS and not entry.result.done() and entry.turn.acquire(blocking=False):
+            yield from self._try_once(entry, timeout)
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether entries pile up although the cluster answers."""
+        return len(self.entries) >= RELIEF_ENTRIES and now() - self._confirmed_at < RELIEF_SECONDS
+
+    def relieve(self) -> Steps[None]:
+        """Lets a new call try the oldest entry first. So calls cannot add entries faster than these are done."""
+        try:
+            while not (entry := self._queue.get_nowait()).turn.acquire(blocking=False):
+                pass
+        except queue.Empty:
             return
+        yield from self._try_once(entry, RELIEF_SECONDS)
+
+    def _try_once(self, entry: Entry, timeout: float) -> Steps[None]:
+        """The caller holds the entry's turn."""
         try:
             with suppress(MillraceError):  # A thread repeats it, and reports what is wrong.
                 entry.result.set_result((yield from entry.task(timeout)))
+                self._confirmed_at = now()
         finally:
             if entry.result.done():
                 self.entries.discard(entry)
@@ -106,21 +130,26 @@ class Crew:
                     threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
                     self._threads += 1
 
-    def owed(self) -> list[Entry]:
-        return [entry for entry in list(self.entries) if not entry.is_precaution]
+    def is_worth_waiting_for(self, since: float) -> bool:
+        """Whether a closing that has begun at this time should go on."""
+        return now() < self._deadline(since) and any(not entry.is_precaution for entry in list(self.entries))
 
-    def drain(self, deadline: float) -> Steps[None]:
-        while self.owed() and now() < deadline:
+    def _deadline(self, since: float) -> float:
+        return min(since + 10 * CLOSING_SECONDS, max(since, self._confirmed_at) + CLOSING_SECONDS)
+
+    def drain(self, since: float) -> Steps[None]:
+        while self.is_worth_waiting_for(since):
             with self._lock:
                 has_no_thread = self._threads == 0
             if has_no_thread:
                 with suppress(queue.Empty):
-                    self._try(self._queue.get_nowait(), max(0.01, deadline - now()))
+                    self._try(self._queue.get_nowait(), max(0.01, self._deadline(since) - now()))
                     continue
             yield Sleep(0.01)
 
     def close(self) -> None:
-        names = [entry.name for entry in self.owed()]  # Once it is closed, the threads drop them.
+        # Once it is closed, the threads drop them.
+        names = [entry.name for entry in list(self.entries) if not entry.is_precaution]
         self.closed.set()
         self.driver.close()
         if names:
@@ -146,6 +175,7 @@ class Crew:
             if self.closed.is_set():
                 raise CancelledError
             entry.result.set_result(self.driver.run(entry.task(timeout), self.closed))
+            self._confirmed_at = now()
         except CancelledError:
             entry.result.set_exception(Unavailable("the client was closed before a node had answered"))
         except SystemExit:  # A signal's handler has interrupted `drain`.
@@ -211,6 +241,10 @@ class Backlog:
         crew.add(entry := Entry(name, task, now() + KEPT_SECONDS, result, is_precaution))
         return Ticket(result, partial(crew.attend, entry))
 
+    def crew_that_is_behind(self) -> Crew | None:
+        crew = self._crews.get(os.getpid()) if self._crews else None
+        return crew if crew and crew.is_behind else None
+
     def watch(self, work: Unfinished) -> None:
         """Until `forget`, the work is told when the client closes, and when the process exits."""
         _unfinished[work] = self, os.getpid()
@@ -223,15 +257,15 @@ class Backlog:
         return _unfinished.get(work) == (self, os.getpid())
 
     def close(self) -> Steps[None]:
-        """Waits briefly, and drops what is left."""
-        deadline = now() + CLOSING_SECONDS
+        """Waits while the cluster confirms entries, and drops what is left."""
+        since = now()
         while True:  # More streams may begin during the wait.
             for work in filter(self.is_watching, _unfinished.copy()):
                 work.interrupt()
             crew = self._crews.get(os.getpid())
-            if crew is None or not crew.owed() or now() >= deadline:
+            if crew is None or not crew.is_worth_waiting_for(since):
                 break
-            yield from crew.drain(deadline)
+            yield from crew.drain(since)
         if crew := self._crews.pop(os.getpid(), None):
             crew.close()
 
@@ -244,15 +278,15 @@ _unfinished: dict[Unfinished, tuple[Backlog, int]] = {}
 
 @atexit.register
 def _close_all() -> None:
-    deadline = now() + CLOSING_SECONDS
+    since = now()
     while True:  # Greenlets and daemon threads may begin more streams during the wait.
         with suppress(SystemExit):  # At Ctrl-C, a worker of gunicorn gets two signals, and exits for each.
             _drop_all()
-            busy = [crew for crew in _open_crews() if crew.owed()]
-            if not busy or now() >= deadline:
+            busy = [crew for crew in _open_crews() if crew.is_worth_waiting_for(since)]
+            if not busy:
                 break
             for crew in busy:
-                crew.driver.run(crew.drain(deadline))
+                crew.driver.run(crew.drain(since))
     for crew in _open_crews():
         crew.close()
 

@@ -3,6 +3,7 @@
 import threading
 import weakref
 from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
 from functools import partial
 from typing import Any, Literal, TypeAlias
 
@@ -49,7 +50,7 @@ class Hold:
         """What the cluster has been told to bill."""
         self._paying = threading.Lock()
         self._is_interrupted = False
-        self._had_wrong_labels = False
+        self._had_wrong_commit = False
         if booking.decision:
             backlog.watch(self)
 
@@ -91,7 +92,8 @@ class Hold:
         with those, it raises `InvalidCall`, and the reservation stays open. Commit again then. Otherwise `actual` is
         billed without these labels when the block is left, or when you drop the reservation. If only the node finds
         them too many, the tokens are committed without them, and the error has the code "labels-refused". In a repeat
-        of a commit, the first one's labels count.
+        of a commit, the first one's labels count. A fraction in `actual` is such an error too, and its whole tokens are
+        billed in the same way.
 
         After `Unavailable`, the commit goes on in the background, and it is safe to commit again with the same
         `actual`. A commit after the reservation's expiry counts too. With `on_expiry="all"`, it must come within an
@@ -102,7 +104,7 @@ class Hold:
         nothing. If that one has cancelled, this commit still counts.
         """
         self.require()
-        costs = self._counts("actual", actual)
+        costs = self._costs(actual)
         if self._end not in (None, costs):
             raise self._over()
         if self._commit is None:
@@ -123,7 +125,7 @@ class Hold:
         booking = self.booking
         if self._paid is not None:
             self._end = self._end or "cancelled"
-        elif booking.decision and not (booking.ended or booking.is_withdrawn or self._had_wrong_labels):
+        elif booking.decision and not (booking.ended or booking.is_withdrawn or self._had_wrong_commit):
             yield from self._finish("cancelled", booking.cancel, booking.cancel_or_undo)
 
     def leave(self, *, has_failed: bool) -> Steps[None]:
@@ -168,14 +170,26 @@ class Hold:
             self._paid = len(self.booking.reserved) * [0]
             self._backlog.add(f"the undo of the reservation {self.booking.id}", self.booking.undo)
 
+    def _costs(self, actual: Any) -> list[int]:
+        due = self._counts("actual", [_whole(count) for count in actual] if _is_list(actual) else _whole(actual))
+        try:
+            return self._counts("actual", actual)
+        except InvalidCall:
+            if self._commit is None:
+                self._owe(due)
+            raise
+
     def _relabel(self, labels: Mapping[str, str] | None, costs: list[int]) -> None:
-        """The work is done even if its labels are wrong. As progress, its tokens are billed however it ends."""
         try:
             self.booking.relabel(labels)
         except InvalidCall:
-            progress = self._progress or Progress(self.booking.reserved, self.booking.ttl, self._expires_at)
-            progress.used, self._progress, self._had_wrong_labels = costs, progress, True
+            self._owe(costs)
             raise
+
+    def _owe(self, costs: list[int]) -> None:
+        """The work is done even if its commit is wrong. As progress, its tokens are billed however it ends."""
+        progress = self._progress or Progress(self.booking.reserved, self.booking.ttl, self._expires_at)
+        progress.used, self._progress, self._had_wrong_commit = costs, progress, True
 
     def _new_progress(self) -> Progress:
         # The node does not say how much was committed, so the rest could not be charged.
@@ -250,6 +264,10 @@ def _checked(name: str, count: object) -> int:
     if (whole := checked_count(name, count)) > MAXIMUM_COUNT:
         raise InvalidCall(f"'{name}' is too large: use an int below 2**63")
     return whole
+
+
+def _whole(count: object) -> object:
+    return int(count) if isinstance(count, float | Decimal) and 0 < float(count) < MAXIMUM_COUNT else count
 
 
 def _is_list(counts: object) -> bool:

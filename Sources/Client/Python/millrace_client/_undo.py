@@ -102,6 +102,8 @@ class Invocation:
     def ask(self, timeout: float | None) -> Steps[Answer]:
         """Unless the caller is told "allowed", this undoes what an unanswered attempt may have counted."""
         call, stands = self._call, False
+        if crew := self._means.backlog.crew_that_is_behind():
+            yield from crew.relieve()
         if call.automatic_id is None and is_shown_id(call.idempotency_key or ""):
             yield from self._take_back_predecessor(timeout)
         try:

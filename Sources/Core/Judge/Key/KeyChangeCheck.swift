@@ -120,7 +120,7 @@ package struct KeyChangeCheck {
 
     private func lacking(_ what: String) -> String {
         let periods: String = policy.periods.map(\.name).joined(separator: ", ")
-        let known: String = periods.isEmpty ? "it has no quota" : "it counts by \(periods)"
-        return "rule '\(request.rule)' has no quota \(what), \(known): add one to the rule first"
+        let known: String = periods.isEmpty ? "" : ", it counts by \(periods)"
+        return "rule '\(request.rule)' has no quota \(what)\(known): leave that out for this rule, or add such a quota"
     }
 }

@@ -168,6 +168,12 @@ test("the tokens of a commit with too many labels are billed however the reserva
   for (const key of ["block", "cancelled", "closed"]) assert.equal((await quotaOf(key)).used, 130, key);
 });
 
+test("a commit of a fraction fails, and its whole tokens are billed", async () => {
+  const commit = (reservation) => reservation.commit(12.5);
+  await assert.rejects(client.withReservation("logged", "fraction", 100, commit), { name: "InvalidCall" });
+  assert.equal((await quotaOf("fraction")).used, 12);
+});
+
 test("if only the node finds the labels too many, the tokens are committed without them", async () => {
   const first = await job("other", { idempotencyKey: "job", labels: labelsFrom(8) });
   const twin = await job("other", { idempotencyKey: "job" });
