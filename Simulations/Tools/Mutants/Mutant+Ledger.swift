@@ -60,7 +60,7 @@ extension Mutant {
             "model.changes-act-by-half",
             "Of changes that go together, only the first is checked.",
             .expression(
-                "all.enumerated()", becomes: "all.prefix(1).enumerated()",
+                "all.enumerated()", becomes: "Array(all.prefix(1)).enumerated()",
                 in: "Sources/Core/Accounts/Operations/ChangeSteps.swift")),
         Mutant(
             "model.year-ignores-its-month",

@@ -175,8 +175,10 @@ test("an abort ends attempts and pauses with its reason, and many calls share on
   assert.equal(getEventListeners(controller.signal, "abort").length, 1);
   controller.abort("enough");
   for (const { reason } of await Promise.allSettled([...calls, ask(silent)])) assert.equal(reason, "enough");
-  await eventually(() => silent.calls.every((call) => call.isClosed));
-  assert.equal(silent.calls.length, 20);
+  // Their undos follow.
+  const acquires = () => silent.calls.filter((call) => call.line === "POST /v1/acquire");
+  await eventually(() => acquires().every((call) => call.isClosed));
+  assert.equal(acquires().length, 20);
 });
 
 test("neither a finished call nor a slot that is held keeps the process alive", async (t) => {
