@@ -86,15 +86,9 @@ struct KeyRoutes: Sendable {
         _ query: [(name: String, value: String)], id: Invocation?, by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
-        try caller.needSomeKeys()
-        guard query.isEmpty else { throw Problem.malformed("this path takes no query", remedy: "omit it") }
-        var request: KeyRequest = try Self.scan(
-            await body(ChangesBody.maximumBytes), like: ChangesBody.example, ChangesBody.request)
-        for part in request.parts {
-            try caller.need(.keys(prefix: part.rule))
-            try Self.check(key: part.items[0].key)
+        let request: KeyRequest = try await Self.checkedRequest(query, id: id, by: caller) {
+            try Self.scan(await body(ChangesBody.maximumBytes), like: ChangesBody.example, ChangesBody.request)
         }
-        request.make(by: id)
         let answer: KeyAnswer = try await submit(request, by: caller)
         return AdminRoutes.ok(encoding: ["changed": request.parts.count]).marked(replayed: answer.isReplayed)
     }
@@ -104,17 +98,30 @@ struct KeyRoutes: Sendable {
         _ query: [(name: String, value: String)], id: Invocation?, by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
-        try caller.needSomeKeys()
-        guard query.isEmpty else { throw Problem.malformed("this path takes no query", remedy: "omit it") }
-        var request: KeyRequest = try Self.scan(
-            await body(AcquireBody.maximumBytes), like: #"{"rule":"api","key":"ann","cost":5}"#, KeyBody.refund)
-        try caller.need(.keys(prefix: request.rule))
-        try Self.check(key: request.items[0].key)
-        request.make(by: id)
+        let request: KeyRequest = try await Self.checkedRequest(query, id: id, by: caller) {
+            try Self.scan(
+                await body(AcquireBody.maximumBytes), like: #"{"rule":"api","key":"ann","cost":5}"#, KeyBody.refund)
+        }
         guard case .refunded(let returned, let isReplayed) = try await submit(request, by: caller) else {
             throw Self.unknownResult(of: request)
         }
         return AdminRoutes.ok(encoding: ["returned": returned]).marked(replayed: isReplayed)
+    }
+
+    /// Reads and checks a request whose body names its rules and keys.
+    private static func checkedRequest(
+        _ query: [(name: String, value: String)], id: Invocation?, by caller: Caller,
+        reading read: () async throws -> KeyRequest
+    ) async throws -> KeyRequest {
+        try caller.needSomeKeys()
+        guard query.isEmpty else { throw Problem.malformed("this path takes no query", remedy: "omit it") }
+        var request: KeyRequest = try await read()
+        for part in request.parts {
+            try caller.need(.keys(prefix: part.rule))
+            try check(key: part.items[0].key)
+        }
+        request.make(by: id)
+        return request
     }
 
     /// Answers `GET /v1/keys/history`.
