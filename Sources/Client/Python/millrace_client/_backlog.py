@@ -130,9 +130,12 @@ class Crew:
                     threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
                     self._threads += 1
 
+    def _owed(self) -> list[Entry]:
+        return [entry for entry in list(self.entries) if not entry.is_precaution]
+
     def is_worth_waiting_for(self, since: float) -> bool:
         """Whether a closing that has begun at this time should go on."""
-        return now() < self._deadline(since) and any(not entry.is_precaution for entry in list(self.entries))
+        return now() < self._deadline(since) and bool(self._owed())
 
     def _deadline(self, since: float) -> float:
         return min(since + 10 * CLOSING_SECONDS, max(since, self._confirmed_at) + CLOSING_SECONDS)
@@ -148,8 +151,7 @@ class Crew:
             yield Sleep(0.01)
 
     def close(self) -> None:
-        # Once it is closed, the threads drop them.
-        names = [entry.name for entry in list(self.entries) if not entry.is_precaution]
+        names = [entry.name for entry in self._owed()]  # Once it is closed, the threads drop them.
         self.closed.set()
         self.driver.close()
         if names:

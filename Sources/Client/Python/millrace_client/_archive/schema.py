@@ -76,25 +76,14 @@ SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS jo
 FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits' AND lost_at IS NULL
 GROUP BY rule, key, window_start, job, plan;
 """
-_READER_AND_REPLAYS = f"""
+_READER_AND_REPLAYS = """
 ALTER TABLE millrace_archive ADD reader text,
     ADD salt text NOT NULL DEFAULT md5(random()::text || clock_timestamp()::text);
 UPDATE millrace_archive SET reader = 'default' WHERE cursor IS NOT NULL;
 ALTER TABLE millrace_journal ADD terms jsonb, ADD fingerprint text;
--- Lost lines count nothing, but they say when a replayed job has happened, and how it has ended.
-CREATE OR REPLACE VIEW millrace_items AS
-SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS job, min(at) AS at,
-    (array_agg(labels ORDER BY position DESC) FILTER (WHERE labels IS NOT NULL))[1] AS labels,
-    sum(tokens) FILTER (WHERE lost_at IS NULL)::bigint AS tokens,
-    -sum(credits) FILTER (WHERE lost_at IS NULL)::bigint AS from_credits,
-    coalesce(
-        bool_or(kind = 'expire') FILTER (WHERE lost_at IS NOT NULL AND kind IN ('commit', 'cancel', 'expire', 'undo')),
-        bool_or(kind = 'expire')) AS expired,
-    min(position) AS position, plan
-FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits'
-GROUP BY rule, key, window_start, job, plan HAVING bool_or(lost_at IS NULL);
 """
 _LABELS_OF_COMMITS = f"""
+-- Lost lines count nothing, but they say when a replayed job has happened, and how it has ended.
 -- An expiry after a restore has the reservation's labels, which a lost commit may have replaced.
 CREATE OR REPLACE VIEW millrace_items AS
 SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS job, min(at) AS at,
