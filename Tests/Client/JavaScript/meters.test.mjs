@@ -48,6 +48,44 @@ test("an acquire in doubt is undone with its automatic id, which the application
   assert.deepEqual(node.calls.filter(isUndo).map(fieldsOf), [fieldsOf(node.calls[0])]);
 });
 
+/** A node that refuses after `clock.delayMs`, and admits the key "first". Only it and the test move the clock. */
+async function slowNode(t) {
+  const clock = { now: 1_000, delayMs: 0 };
+  t.mock.method(performance, "now", () => clock.now);
+  function answer(call) {
+    if (isUndo(call)) return undone;
+    clock.now += clock.delayMs;
+    return call.body.key === "first" ? allowed() : refused;
+  }
+  const node = await mockNode(t, answer, { mayBeSlow: true });
+  const client = new Client(node.address, patient);
+  async function undoneKeys() {
+    assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
+    return node.calls.filter(isUndo).map(({ body }) => body.key);
+  }
+  return { client, clock, undoneKeys };
+}
+
+test("a slow refusal is undone, since a proxy may have sent a copy", async (t) => {
+  const { client, clock, undoneKeys } = await slowNode(t);
+  await client.acquire("guard", "first");
+  for (clock.delayMs of [249, 251]) {
+    await client.acquire("guard", "guarded");
+    await client.acquire("api", `plain ${clock.delayMs}`);
+    await client.acquire("api", `exact ${clock.delayMs}`, { exactlyOnce: true });
+    await client.reserve("api", `reserved ${clock.delayMs}`, 5);
+  }
+  assert.deepEqual((await undoneKeys()).sort(), ["exact 251", "plain 251", "reserved 251"]);
+});
+
+test("a flood of slow refusals gets few undos", async (t) => {
+  const { client, clock, undoneKeys } = await slowNode(t);
+  clock.delayMs = 2;
+  await Promise.all(Array.from({ length: 3_000 }, () => client.acquire("api", "flood")));
+  const { length } = await undoneKeys();
+  assert.ok(length > 1_024 && length <= 1_024 + 6 * 10, `${length} undos in six seconds`);
+});
+
 test("a repeat with the key of an error undoes the failed call, whose own undo may be lost", async (t) => {
   for (const [method, ...cost] of [["acquire"], ["reserve", 5]]) {
     const first = await setUp(t, () => busy);

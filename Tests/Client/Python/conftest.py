@@ -6,7 +6,7 @@ import uuid
 import pytest
 
 from archives import Postgres
-from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client, _backlog
+from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client, _backlog, _exchange
 from millrace_client._errors import warn_once
 from millrace_client._stacking import Stacking
 from mock_nodes import MockNodes
@@ -82,7 +82,8 @@ def connect(request, make_client):
 
 
 @pytest.fixture
-def mock():
+def mock(monkeypatch):
+    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 60)  # A busy machine must make no answer slow.
     nodes = MockNodes(3)
     yield nodes
     nodes.close()

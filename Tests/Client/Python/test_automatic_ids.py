@@ -16,7 +16,7 @@ from starlette.routing import Route
 from test_undo import awaited
 from test_visitors import ASGI, WSGI, limited
 
-from millrace_client import AsyncClient, Permit, Unavailable, _backlog, _exchange, _released, _releaser
+from millrace_client import AsyncClient, Permit, Unavailable, _backlog, _exchange, _released, _releaser, _slow_refusals
 from mock_nodes import ALLOWED, DROP, REFUSED, REMEMBERED, SETTLED, UNDECIDED, eventually, problem
 from real_nodes import ROOT
 
@@ -33,8 +33,7 @@ ACQUIRES = pytest.mark.parametrize(
 
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch):
-    """A busy machine makes no answer slow, and only a test that asks for it has the thread send anything."""
-    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 60)
+    """Only a test that asks for it has the thread send anything."""
     monkeypatch.setattr(_releaser, "SENDING_SECONDS", 60)
     monkeypatch.setattr(_releaser, "LOOK_SECONDS", 600)
     monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 60)
@@ -114,6 +113,40 @@ def test_a_slow_answer_is_not_released(connect, mock, monkeypatch):
     limiter = connect(mock.addresses)
     limiter.acquire("api", "ann")
     assert released(limiter, mock) == []
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        lambda limiter: limiter.acquire("api", "ann"),
+        lambda limiter: limiter.acquire("api", "ann", exactly_once=True),
+        lambda limiter: limiter.reserve("api", "ann", 5),
+    ],
+    ids=["acquire", "exactly_once", "reserve"],
+)
+def test_a_slow_refusal_is_undone_since_a_proxy_may_have_sent_a_copy(connect, mock, monkeypatch, call):
+    mock.answers = [REFUSED]
+    limiter = connect(mock.addresses)
+    assert not call(limiter)
+    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 0)
+    assert not call(limiter)
+    limiter.close()
+    assert ids(mock.undos) == ids(mock.requests[1:])
+
+
+def test_a_flood_of_slow_refusals_gets_few_undos_and_a_guards_gets_none(connect, mock, monkeypatch):
+    clock = [2.0**30]
+    monkeypatch.setattr(_slow_refusals, "now", lambda: clock[0])
+    monkeypatch.setattr(_slow_refusals, "BURST", 3)
+    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 0)
+    mock.answers = [ALLOWED, REFUSED]
+    limiter = connect(mock.addresses)
+    for pause, rule in [(0, "guard"), (0, "meter"), (0.25, "meter")]:
+        clock[0] += pause
+        for _ in range(6):
+            limiter.acquire(rule, "ann")
+    limiter.close()
+    assert sorted(ids(mock.undos)) == sorted(ids(mock.requests[6:9] + mock.requests[12:14]))
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ import asyncio
 import time
 
 import pytest
+from test_undo import awaited
 
 from millrace_client import AsyncClient, InvalidCall, Unavailable, _exchange
 from millrace_client.testing import cluster
@@ -20,6 +21,12 @@ def node(tmp_path_factory):
         yield node
 
 
+@pytest.fixture(autouse=True)
+def _patience(monkeypatch):
+    """A busy machine makes no answer slow."""
+    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 60)
+
+
 def crowd(node, rule, rounds):
     """Returns how many of 50 calls in each round were allowed."""
 
@@ -34,8 +41,7 @@ def crowd(node, rule, rounds):
     return asyncio.run(main())
 
 
-def test_more_ids_than_the_table_holds_leave_it_empty(node, monkeypatch):
-    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 60)  # A busy machine must make no answer slow.
+def test_more_ids_than_the_table_holds_leave_it_empty(node):
     assert crowd(node, "bill", 180) == node.export("bill")["ann"] == 9000
     eventually(lambda: node.metric("millrace_idempotency_keys") == 0)
     assert node.metric("millrace_idempotency_keys_shortened_life_seconds") == 0
@@ -72,3 +78,19 @@ def test_the_cluster_for_tests_undoes_under_a_meter_and_not_under_a_guard():
         assert limiter.acquire("meter", "ann", 5)
         with pytest.raises(InvalidCall, match="a meter has counted"):
             limiter.acquire("guard", "ann").undo()
+
+
+def test_a_copy_that_arrives_after_the_refusal_of_its_call_is_not_billed(node, mock, connect, key, monkeypatch):
+    def pass_on(request):
+        fields = {"Millrace-Call": request.automatic_id}
+        return node.ask(0, "POST", request.path, request.body, fields)
+
+    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 0)
+    mock.answers = mock.undo_answers = [pass_on]
+    limiter = connect(mock.addresses)
+    first = limiter.acquire("api", key, 100)
+    assert not limiter.acquire("api", key, 60)
+    assert awaited(limiter, first.undo()).outcome == "undone"
+    limiter.close()
+    assert pass_on(mock.requests[1])[0] == 422
+    assert node.export("api").get(key, 0) == 0

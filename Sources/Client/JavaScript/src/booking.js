@@ -249,7 +249,7 @@ export class Booking {
       receipt.disown();
       throw error;
     });
-    if (answer.status !== 200 || answer.body.isolated) receipt.disown();
+    if (answer.status !== 200 || answer.body.isolated) receipt.disown(answer);
     if (!decisionOf(answer).allowed) return null;
     const terms = { permits: this.#permits, labels: this.#labels, receipt, isShared: true };
     return new Booking(this.#cluster, terms, answer);

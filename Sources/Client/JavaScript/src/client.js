@@ -283,8 +283,7 @@ export class Client {
         failFast: failFast && permit,
       });
     } finally {
-      // A guard ignores the undo. It is still sent, since the rule may have become a meter.
-      if (answer?.status !== 200) receipt?.disown(kind === "guard" ? this.#cluster.precautions : undefined);
+      if (answer?.status !== 200) receipt?.disown(answer, kind === "guard");
     }
     const decision = decisionOf(answer);
     if (decision.allowed) receipt?.admit(answer);
@@ -312,7 +311,7 @@ export class Client {
       answer = await this.#cluster.ask({ ...request, ...identity, failFast: failFast && permits[0] });
     } finally {
       // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
-      if (answer?.status !== 200 || answer.body.isolated) receipt.disown();
+      if (answer?.status !== 200 || answer.body.isolated) receipt.disown(answer);
     }
     if (answer.status !== 200) return refusalOf(answer);
     return new Reservation(new Hold(new Booking(this.#cluster, terms, answer), this.#cluster.backlog, fields));

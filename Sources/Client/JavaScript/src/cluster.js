@@ -13,6 +13,7 @@ import { Places } from "./places.js";
 import { Releases } from "./releases.js";
 import { patienceMs, prepare, requestTo, sendAlone } from "./requests.js";
 import { pause } from "./signals.js";
+import { SlowRefusals } from "./slow-refusals.js";
 import { Transport } from "./transport.js";
 import { hasVerdict, isFull, problemIn, unlessFull } from "./verdicts.js";
 
@@ -59,6 +60,7 @@ const PROMPT_MS = 250;
  * @property {string} [problem] The last part of a problem's type.
  * @property {Node} node
  * @property {Instant} sentAt When the attempt began that got this answer.
+ * @property {boolean} isPrompt It came before a proxy would have repeated the request.
  * @property {boolean} isOnlyCopy It is the prompt answer to the first attempt, so no other copy of the call can arrive.
  *
  * @typedef {{ steady: number, wall: number }} Instant
@@ -69,6 +71,7 @@ export class Cluster {
   backlog = new Backlog();
   /** For undos that probably change nothing. Nobody waits for them. */
   precautions = new Backlog({ isQuiet: true });
+  slowRefusals = new SlowRefusals();
   releases = new Releases((ids) => this.#release(ids));
   #nodes;
   #transport;
@@ -261,8 +264,8 @@ export class Cluster {
       if (!call.mayBeIgnored && (problem === undefined || isFull(problem))) this.#outage.noteVerdict();
       if (!call.mayBeIgnored) this.#nodes.note(node, Health.ready);
       if (reply.isFromLeader !== undefined) this.#nodes.noteLeader(node, reply.isFromLeader);
-      const isOnlyCopy = call.attempts === 1 && performance.now() - sentAt.steady < PROMPT_MS;
-      return { status, headers, body, problem, node, sentAt, isOnlyCopy };
+      const isPrompt = performance.now() - sentAt.steady < PROMPT_MS;
+      return { status, headers, body, problem, node, sentAt, isPrompt, isOnlyCopy: isPrompt && call.attempts === 1 };
     } catch (error) {
       const { node } = attempt;
       if (!node || wasNeverSent(error)) receipt.unanswered--;

@@ -1,5 +1,4 @@
 /** @import * as API from "millrace-client" */
-/** @import { Backlog } from "./backlog.js" */
 /** @import { Answer, Cluster, Sending } from "./cluster.js" */
 /** @import { Identity } from "./ids.js" */
 import { bodyOf } from "./answers.js";
@@ -63,10 +62,13 @@ export class Receipt {
 
   /**
    * For a call that the application will not know as admitted. Undoes it in the background if it may count.
-   * @param {Backlog} [backlog]
+   * @param {Answer} [answer]
+   * @param {boolean} [isGuarded] Its rules have so far ignored an automatic id. They may have become meters.
    */
-  disown(backlog) {
-    if (this.unanswered > 0) this.undoLater(backlog);
+  disown(answer, isGuarded) {
+    const { backlog, precautions, slowRefusals } = this.#cluster;
+    if (this.unanswered > 0) this.undoLater(isGuarded ? precautions : backlog);
+    else if (!isGuarded && slowRefusals.needsUndo(answer)) this.undoLater();
   }
 
   undoLater(backlog = this.#cluster.backlog) {

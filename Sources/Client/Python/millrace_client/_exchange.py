@@ -176,9 +176,12 @@ class Answer:
         """What its problem is, and what to do."""
         return f"{self.body.get('detail')}; {self.body.get('remedy')}"
 
+    def is_prompt(self, now: float) -> bool:
+        return now - self.sent_at < PROMPT_SECONDS
+
     def is_the_only_one(self, call: Call, now: float) -> bool:
         """Whether no other copy of the call can be under way."""
-        return call.requests == 1 and now - self.sent_at < PROMPT_SECONDS and REPLAYED_FIELD not in self.headers
+        return call.requests == 1 and self.is_prompt(now) and REPLAYED_FIELD not in self.headers
 
     def is_verdict_on(self, call: Call) -> bool:
         if self.problem in FULL or (self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects)):

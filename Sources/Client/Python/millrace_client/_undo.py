@@ -5,7 +5,7 @@ import concurrent.futures
 import os
 from collections.abc import Callable, Generator
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from ._backlog import Backlog, Ticket
@@ -14,6 +14,7 @@ from ._encoding import is_shown_id, target
 from ._errors import InvalidCall
 from ._exchange import Answer, Call, Lane
 from ._releaser import Receipt, Releaser
+from ._slow_refusals import SlowRefusals
 from ._steps import Steps, now
 
 
@@ -77,6 +78,7 @@ class Means:
     backlog: Backlog
     releaser: Releaser
     runner: Runner
+    slow_refusals: SlowRefusals = field(default_factory=SlowRefusals)
 
 
 class Invocation:
@@ -112,6 +114,8 @@ class Invocation:
             stands = answer.status == 200 and not (answer.body.get("isolated") and "id" in answer.body)
             if "remembered" in answer.body and call.automatic_id and answer.is_the_only_one(call, now()):
                 self._receipt = self._means.releaser.receipt(call.automatic_id)
+            if not (stands or call.is_in_doubt or self._is_guarded):
+                call.is_in_doubt = self._means.slow_refusals.needs_undo(answer)
             return answer
         finally:
             if call.is_in_doubt and not stands:

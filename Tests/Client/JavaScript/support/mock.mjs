@@ -1,5 +1,8 @@
 import { text } from "node:stream/consumers";
 import { serve } from "./helpers.mjs";
+import { SlowRefusals } from "./package.mjs";
+
+const { needsUndo } = SlowRefusals.prototype;
 
 const numbers = { limit: 5, remaining: 4, retryAfterMs: 0, resetAfterMs: 100 };
 
@@ -37,8 +40,12 @@ function partOf(batch, { do: verb = "acquire", id, idempotencyKey, automaticId, 
  *
  * Each call of a batch is among its calls, and `batches` has the whole requests. If a call gets no proper answer, so
  * does its batch. `batchAnswers` are for the next whole batches. `released` has the ids that the batches release.
+ *
+ * Unless it `mayBeSlow`, no refusal is undone just because a busy machine has delayed it.
  */
-export async function mockNode(t, answer = () => allowed()) {
+export async function mockNode(t, answer = () => allowed(), { mayBeSlow = false } = {}) {
+  if (!mayBeSlow) SlowRefusals.prototype.needsUndo = () => false;
+  t.after(() => Object.assign(SlowRefusals.prototype, { needsUndo }));
   const node = { calls: [], batches: [], batchAnswers: [], released: [], checks: 0, answer };
   async function answerTo(call) {
     if (call.line === "GET /readyz") node.checks++;

@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 export { Connections } from "../../../../Sources/Client/JavaScript/src/connections.js";
 export * from "../../../../Sources/Client/JavaScript/src/index.js";
 export { Releases } from "../../../../Sources/Client/JavaScript/src/releases.js";
+export { SlowRefusals } from "../../../../Sources/Client/JavaScript/src/slow-refusals.js";
 export { cluster as testCluster } from "../../../../Sources/Client/JavaScript/src/testing.js";
 
 export const root = fileURLToPath(new URL("../../../../", import.meta.url));

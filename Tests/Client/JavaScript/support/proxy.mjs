@@ -2,14 +2,15 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { serve } from "./helpers.mjs";
 
+const PATIENCE_MS = 300;
+
 /**
  * A proxy in front of a node. Of every `every` requests, it holds up one on its way there and one on its way back. It
  * delivers a request even if the caller has left, and loses the answers of as many batches. `open` counts the requests
  * under way, `undone` the calls that were taken back, and `released` the ids that were released.
  *
  * It also repeats requests by itself, as nginx does after a timeout: the first copy is held up, and arrives after the
- * second one is answered. It does that only after a success: the cluster remembers no refusal, so such a copy could
- * count. While it `isCut`, it passes nothing on, in either direction.
+ * second one is answered. While it `isCut`, it passes nothing on, in either direction.
  */
 export async function delayingProxy(t, node, { every, delayMs }) {
   const proxy = { open: 0, undone: 0, lostBatches: 0, repeats: 0, released: 0, isCut: false, every };
@@ -28,11 +29,13 @@ export async function delayingProxy(t, node, { every, delayMs }) {
       const body = (await text(request)) || null;
       const pass = () => fetch(`http://${node}${request.url}`, { method: request.method, headers, body });
       if (turn === 0) await sleep(delayMs);
+      if (turn === 2) {
+        firstCopy = passLate(pass).catch(() => {});
+        await sleep(PATIENCE_MS);
+      }
       while (proxy.isCut) await sleep(50);
       const answer = await pass();
       const sent = await answer.text();
-      if (turn === 2 && answer.ok && !/"allowed":false|:problem:/.test(sent))
-        firstCopy = passLate(pass).catch(() => {});
       while (proxy.isCut) await sleep(50);
       if (answer.ok && request.url === "/v1/batch") proxy.released += JSON.parse(body).release?.length ?? 0;
       proxy.undone += sent.split('"undone"').length - 1;
