@@ -178,6 +178,7 @@ def test_the_bill_is_what_the_application_was_told(tmp_path, monkeypatch, caplog
             run.result()
         eventually(lambda: not any(proxy.under_way for proxy in proxies))
         nodes.wait_until_ready()
-        assert nodes.export("api") == application.told, application.events
+        # A counter takes a row of 0 for none. A key whose calls were all undone has such a row.
+        assert Counter(nodes.export("api")) == application.told, application.events
     assert (caplog.messages, any(proxy.repeats for proxy in proxies)) == ([], True)
     print(application.events)
