@@ -34,7 +34,10 @@ extension Judge {
                 done.doubts.follow(call, from: moved.model, to: done.model)
                 if case .undo = call { return [done] }
                 // With an id, its tokens stay for its repeat.
-                return call == call.plain ? done.afterLateCount(since: moved.model) : [done]
+                guard call == call.plain else { return [done] }
+                var judges: [Judge] = done.afterLateCount(since: moved.model)
+                if case .reserve(let id, _, _, _) = call { judges[0].lateCancels.insert(id) }
+                return judges
             }
     }
 
@@ -70,7 +73,7 @@ extension Judge {
     /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
     func afterLateReturns() -> [Judge] {
         var kept: Judge = self
-        kept.lateReturns = []
+        (kept.lateReturns, kept.lateCancels) = ([], [])
         var returned: Judge = kept
         for late in lateReturns {
             let holds: [Model.Bill.Hold] = model.holds(of: late.name, in: late.counter, opened: late.opened)
@@ -79,13 +82,15 @@ extension Judge {
                 toWindowOpened: late.opened)
             returned.model[late.name].regain(credits: credits ?? late.credits)
         }
-        return lateReturns.isEmpty ? [kept] : [kept, returned]
+        var cancelled: Judge = kept
+        for id in lateCancels.sorted() { _ = cancelled.model.apply(.commit(id: id, actual: 0), at: model.now) }
+        return [kept] + (lateReturns.isEmpty ? [] : [returned]) + (lateCancels.isEmpty ? [] : [cancelled])
     }
 
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
     mutating func merge(_ other: Judge) -> Bool {
         guard model.reservations == other.model.reservations, model.pastReservations == other.model.pastReservations,
-            model.expired == other.model.expired, lateReturns == other.lateReturns,
+            model.expired == other.model.expired, lateReturns == other.lateReturns, lateCancels == other.lateCancels,
             doubts.homes.hasSameRules(as: other.doubts.homes),
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }

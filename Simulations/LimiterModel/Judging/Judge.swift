@@ -4,6 +4,8 @@
 package struct Judge {
     var model = Model()
     var lateReturns: Set<LateReturn> = []
+    /// The reservations without an answer and without an id. Their node may cancel them after the race.
+    var lateCancels: Set<Int> = []
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
     /// How long restarts have taken while reservations were open. Their time stands still without a leader.

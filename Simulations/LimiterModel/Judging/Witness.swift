@@ -66,6 +66,9 @@ struct Witness {
     private mutating func noteReturns(of call: Model.Call, at moment: ClosedRange<Double>, mayStayOpen: Bool = false) {
         for permit in call.takings where permit.cost < 0 {
             keys[permit.name]?.passes.giveBack(-permit.cost, at: moment)
+            if case .throttle(_, let rate, _) = call {
+                keys[permit.name]?.passes.mayDrain(underOneOf: [Model.Limits(rate: rate)])
+            }
         }
         guard case .commit(let id, let actual) = call.plain else { return }
         for name in keys.keys {

@@ -57,6 +57,23 @@ struct LateCallTests {
         #expect(run.look()?.quotas.first?.used == 50)
     }
 
+    @Test(arguments: [true, false])
+    func theJudgeLetsOnlyAnUnansweredReservationVanishAfterARace(isAnswered: Bool) {
+        let time = Double(february20)
+        let reserve = Model.Call.reserve(id: 1, Model.Permit("r", "k", cost: 8))
+        let take = Model.Call.acquire([Model.Permit("r", "k", cost: 5)])
+        var (histories, model) = (Histories(precision: 0.1), Model())
+        #expect(histories.check(.put(rule), [model.apply(.put(rule), at: time)], at: time) == nil)
+        let (reserved, refused) = (model.apply(reserve, at: time), model.apply(take, at: time))
+        let race = [
+            Histories.Concurrent(reserve, answer: isAnswered ? reserved : nil, metFault: true),
+            Histories.Concurrent(take, answer: refused, metFault: false),
+        ]
+        #expect(histories.check(race, at: time) == nil)
+        _ = model.apply(.commit(id: 1, actual: 0), at: time)
+        #expect((histories.check(take, [model.apply(take, at: time + 1)], at: time + 1) == nil) == !isAnswered)
+    }
+
     @Test func theLogIgnoresAMessageThatWasLongOnItsWay() throws {
         let run = ModelRun(rule)
         let leader = try #require(run.cluster.leader)

@@ -97,6 +97,14 @@ final class WitnessTests {
         #expect((take(cost) == nil) == (cost == 7))
     }
 
+    @Test(arguments: [(1, true), (100, false)])
+    func aReturnPutsTheRateThatItBringsInForce(seconds: Int, isRight: Bool) {
+        let slow = Model.Rate(1, per: 100, burst: 10)
+        see(.throttle(key: "k", slow, cost: 10))
+        see(.throttle(key: "k", Model.Rate(10, per: seconds, burst: 10), cost: -2))
+        #expect((see(.throttle(key: "k", slow, cost: 5)) == nil) == isRight)
+    }
+
     @Test(arguments: [15, 16]) func aQuotaCountsWhatAnEarlierPlanHasAdmitted(cost: Int) {
         putQuota()
         take(50)
