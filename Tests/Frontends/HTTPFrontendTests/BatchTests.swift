@@ -58,6 +58,8 @@ import Testing
                 Till.call(1, #","idempotencyKey":"""#), Till.call(1, #","idempotencyKey":7"#),
                 Till.call(1, #","idempotencyKey":"a","idempotencyKey":"b""#), Till.call(1, #","colour":{"a":[1]}"#),
                 Till.call(1, #","idempotencyKey":"a","attempt":"""#), Till.call(-1),
+                #"{"rule":"sold","key":"\ud800"}"#, #"{"permits":[{"rule":"sold","key":"\ud800\u0041"}]}"#,
+                Till.call(1, #","idempotencyKey":"\udc00""#),
             ]
             let found: [Int?] = try await statuses(wrong.flatMap { [$0, Till.call(2)] }, till)
             #expect(found == wrong.flatMap { _ in [400, 200] })
@@ -114,6 +116,16 @@ import Testing
             let (patient, hasty) = (#"{"rule":"queued","key":"k"}"#, #"{"rule":"queued","key":"k","waitMs":0}"#)
             let found: [Object] = try await answers([patient, hasty, hasty], till)
             #expect(found.map { $0["status"] as? Int } == [422, 200, 429] && found[0]["delayMs"] as? Int == 3_600_000)
+        }
+    }
+
+    @Test(arguments: ["Idempotency-Key", "Millrace-Call"])
+    func anIdForTheWholeBatchIsRefusedSinceItsRepeatWouldCount(field: String) async throws {
+        try await Till.run { (till) async throws in
+            let body: String = #"{"calls":[\#(Till.call(5))]}"#
+            let answer: Answer = try await till.bench.call("POST", "/v1/batch", body, headers: ["\(field): a"])
+            #expect(answer.status == 400 && answer.body.contains("idempotencyKey"))
+            #expect(try await till.used() == 0)
         }
     }
 

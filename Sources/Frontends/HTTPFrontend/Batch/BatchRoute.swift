@@ -28,6 +28,11 @@ struct BatchRoute: Sendable {
     }
 
     func respond(to head: HTTPRequest, _ body: ByteBuffer) async throws -> Response {
+        // Its caller would think that the batch is safe to repeat.
+        for field in [HTTPField.Name.idempotencyKey, .call] where head.headerFields.contains(field) {
+            throw Problem.malformed(
+                "a batch takes no '\(field)'", remedy: "give each call its own 'idempotencyKey' or 'automaticId'")
+        }
         let acceptsProblem: Bool = head.acceptsProblem
         var (asked, apart): ([PendingRequest], [JoinedCall]) = ([], [])
         let scanned: BatchScanner.Batch = try BatchScanner.scan(body, acceptsProblem: acceptsProblem)

@@ -25,7 +25,7 @@ struct BatchScanner {
 
         func problem(ofField name: String) -> Problem {
             switch self {
-            case .noString: .malformed("the field '\(name)' is not a string", remedy: "put it in quotes")
+            case .noString: .malformed("the field '\(name)' is not a valid string", remedy: "send Unicode in quotes")
             case .givenTwice: .malformed("the field '\(name)' is given twice", remedy: "give it once")
             }
         }
@@ -141,12 +141,12 @@ struct BatchScanner {
         throws(ScanError) -> Fault?
     {
         if json.take(word: "null", body) { return nil }
-        guard json.offset < body.count, body[json.offset] == UInt8(ascii: "\"") else {
+        let (start, isRepeated): (JSONScanner, Bool) = (json, member != nil)
+        do { member = try json.string(body, field: "value") } catch {
+            json = start
             try json.skipValue(body)
             return .noString
         }
-        let isRepeated: Bool = member != nil
-        member = try json.string(body, field: "value")
         return isRepeated ? .givenTwice : nil
     }
 }

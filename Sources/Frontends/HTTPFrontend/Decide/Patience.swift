@@ -35,7 +35,7 @@ struct Patience {
         let delayMs: Int64 = DecisionAnswer.ceiling(delay, 1_000_000)
         return Problem(
             status: .unprocessableContent, name: "needs-wait", title: "The call may have to wait for its turn",
-            detail: "the rule delays a call for up to \(delayMs) ms, \(reason)",
+            detail: "the call may have to wait for up to \(delayMs) ms, \(reason)",
             remedy: "repeat it in a request of its own with \"waitMs\":\(delayMs); nothing has counted",
             members: [("delayMs", String(delayMs))])
     }

@@ -1,7 +1,8 @@
 /// Parses the escape sequences of JSON strings (RFC 8259, section 7).
 enum JSONEscape {
-    /// Parses the sequence whose backslash is at `offset`, and moves `offset` to its end.
-    static func read(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> Unicode.Scalar {
+    /// Parses the sequence whose backslash is at `offset`, and moves `offset` to its end. Nil if it is half a
+    /// surrogate pair, which is valid JSON but no text.
+    static func read(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> Unicode.Scalar? {
         offset += 1
         guard offset < bytes.count else { throw ScanError(offset: offset, message: "an unterminated string") }
         let simple: Unicode.Scalar
@@ -24,19 +25,16 @@ enum JSONEscape {
     }
 
     /// Parses what follows `\u`. Scalars above U+FFFF need a second sequence: they are surrogate pairs.
-    private static func scalar(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> Unicode.Scalar {
-        let start: Int = offset - 2
+    private static func scalar(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> Unicode.Scalar? {
         let first = try fourDigits(bytes, at: &offset)
         if let scalar = Unicode.Scalar(first) { return scalar }
         guard first < 0xDC00, offset + 1 < bytes.count, bytes[offset] == UInt8(ascii: "\\"),
             bytes[offset + 1] == UInt8(ascii: "u")
-        else { throw ScanError(offset: start, message: "half a surrogate pair") }
+        else { return nil }
         offset += 2
         let second = try fourDigits(bytes, at: &offset)
-        guard (0xDC00...0xDFFF).contains(second),
-            let scalar = Unicode.Scalar(0x10000 + (first - 0xD800) << 10 + (second - 0xDC00))
-        else { throw ScanError(offset: start, message: "half a surrogate pair") }
-        return scalar
+        guard (0xDC00...0xDFFF).contains(second) else { return nil }
+        return Unicode.Scalar(0x10000 + (first - 0xD800) << 10 + (second - 0xDC00))
     }
 
     private static func fourDigits(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> UInt32 {

@@ -133,7 +133,10 @@ package struct JSONScanner {
         return digit
     }
 
-    package mutating func string(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> Text {
+    /// A string that `isSkipped` may have half a surrogate pair.
+    package mutating func string(_ body: Span<UInt8>, field: StaticString, isSkipped: Bool = false) throws(ScanError)
+        -> Text
+    {
         guard take(UInt8(ascii: "\""), body) else {
             throw ScanError(offset: offset, message: "field '\(field)': expected a string in double quotes")
         }
@@ -148,7 +151,7 @@ package struct JSONScanner {
                 offset += 1
                 return Text(range: range)
             }
-            if byte == UInt8(ascii: "\\") { return try escapedString(body, from: start) }
+            if byte == UInt8(ascii: "\\") { return try escapedString(body, from: start, isSkipped: isSkipped) }
             if byte < 0x20 { throw ScanError(offset: offset, message: "an unescaped control character in a string") }
             if byte >= 0x80 { isASCII = false }
             offset += 1
@@ -181,7 +184,8 @@ package struct JSONScanner {
     }
 
     /// Parses the rest of a string from its first escape on.
-    private mutating func escapedString(_ body: Span<UInt8>, from start: Int) throws(ScanError) -> Text {
+    private mutating func escapedString(_ body: Span<UInt8>, from start: Int, isSkipped: Bool) throws(ScanError) -> Text
+    {
         var text: [UInt8] = []
         for i in start..<offset { text.append(body[i]) }
         while offset < body.count {
@@ -194,7 +198,12 @@ package struct JSONScanner {
                 return Text(range: range, unescaped: text)
             }
             if byte == UInt8(ascii: "\\") {
-                text.append(contentsOf: UTF8.encode(try JSONEscape.read(body, at: &offset))!)
+                let escape: Int = offset
+                if let scalar = try JSONEscape.read(body, at: &offset) {
+                    text.append(contentsOf: UTF8.encode(scalar)!)
+                } else if !isSkipped {
+                    throw ScanError(offset: escape, message: "half a surrogate pair")
+                }
                 continue
             }
             if byte < 0x20 { throw ScanError(offset: offset, message: "an unescaped control character in a string") }
@@ -220,7 +229,7 @@ package struct JSONScanner {
         skipSpace(body)
         guard offset < body.count else { throw error("expected a value", body) }
         switch body[offset] {
-        case UInt8(ascii: "\""): _ = try string(body, field: "value")
+        case UInt8(ascii: "\""): _ = try string(body, field: "value", isSkipped: true)
         case UInt8(ascii: "{"):
             try list(body, from: "{", to: "}") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
                 _ = try json.exactName(body)
