@@ -94,9 +94,10 @@ export class Client {
   acknowledgeJournal(cursor: string, options?: ReaderOptions): Promise<number>;
 
   /**
-   * Commits the progress of open streams, and waits for all undos, commits and cancels that are under way, for up to
-   * 3,000 ms by default. Call it before `process.exit`. It returns the number of those that no node has confirmed, and
-   * warns of them. They go on for as long as the process lives. It also lets the cluster forget the finished calls.
+   * Commits the progress of open streams, and waits for all undos, commits and cancels that are under way. By default
+   * it waits for up to 30 s, but for only 3 s if no node confirms any. Call it before `process.exit`. It returns the
+   * number of those that no node has confirmed, and warns of them. They go on for as long as the process lives. It also
+   * lets the cluster forget the finished calls.
    *
    * The client stays usable. The `progress` of those streams throws `InvalidCall` with the code "client-closed".
    */

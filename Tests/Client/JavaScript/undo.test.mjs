@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { eventually, freePort, run } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
 import { Client, Connections, entry, rateLimitFetch, Unavailable } from "./support/package.mjs";
@@ -151,6 +152,16 @@ test("10,000 undos can wait, one of them probes, and the next is dropped with a 
   assert.ok(probes < 100, `${probes} probes`);
   isBack = true;
   assert.deepEqual([await client.close({ timeoutMs: 60_000 }), confirmed.size], [0, 10_000]);
+});
+
+test("closing goes on beyond three seconds while undos are confirmed", async (t) => {
+  const { client } = await setUp(
+    t,
+    () => busy,
+    () => sleep(1_000, undone),
+  );
+  await Promise.allSettled(Array.from({ length: 15 }, () => client.acquire("api", "ann", { timeoutMs: 100 })));
+  assert.equal(await client.close(), 0);
 });
 
 test("a process that ends repeats its undos for a moment, but does not outwait silent nodes", async (t) => {

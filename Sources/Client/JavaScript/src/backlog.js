@@ -38,6 +38,11 @@ export class Backlog {
     return this.#others.count + this.#noRoom.count;
   }
 
+  /** When a node has last confirmed a chore. */
+  get confirmedAt() {
+    return Math.max(this.#others.confirmedAt, this.#noRoom.confirmedAt);
+  }
+
   /** @param {Chore} chore */
   add(chore) {
     if (this.count >= LIMIT) {
@@ -61,6 +66,7 @@ export class Backlog {
  * under way during an outage, and the process could never end.
  */
 class Queue {
+  confirmedAt = -Infinity;
   /** @type {Entry[]} */
   #waiting = [];
   /** This includes the chores of the current round. */
@@ -114,6 +120,7 @@ class Queue {
       this.#waiting.push(...failed);
       const done = round.length - failed.length;
       this.#count -= done;
+      if (done > 0) this.confirmedAt = performance.now();
       // A slow cluster gets only as many as it has managed. In an outage, one chore probes for all.
       // Otherwise the rounds grow with the need. Chores go before new calls, so those cannot outrun their undos.
       size = failed.length > 0 ? Math.max(1, done) : Math.max(size, 2 * done);

@@ -36,7 +36,7 @@ function splitChange(options) {
   return { call: { signal, timeoutMs, idempotencyKey: idempotencyKey ?? crypto.randomUUID() }, fields };
 }
 
-/** How long `close` waits. */
+/** By default, `close` gives up if no chore is confirmed for this long, and after ten times as long in any case. */
 const CLOSE_MS = 3_000;
 
 export class Client {
@@ -232,18 +232,20 @@ export class Client {
 
   /** @type {API.Client["close"]} */
   async close(options = {}) {
-    const { timeoutMs = CLOSE_MS, ...others } = checkOptions(options);
+    const { timeoutMs, ...others } = checkOptions(options);
     checkNoOthers(others);
-    checkTimeout("timeoutMs", timeoutMs);
+    if (timeoutMs !== undefined) checkTimeout("timeoutMs", timeoutMs);
     const { backlog, releases } = this.#cluster;
-    const deadline = performance.now() + timeoutMs;
+    const began = performance.now();
+    const patienceMs = () => CLOSE_MS + Math.min(9 * CLOSE_MS, Math.max(0, backlog.confirmedAt - began));
+    const leftMs = () => began + (timeoutMs ?? patienceMs()) - performance.now();
     Hold.interruptAll(backlog);
     do {
-      await backlog.drain(Math.max(1, deadline - performance.now()));
+      await backlog.drain(Math.max(1, leftMs()));
       // More streams may have begun during the wait.
       Hold.interruptAll(backlog);
-    } while (backlog.count > 0 && performance.now() < deadline);
-    await atMost(Math.max(1, deadline - performance.now()), releases.flush());
+    } while (backlog.count > 0 && leftMs() > 0);
+    await atMost(Math.max(1, leftMs()), releases.flush());
     const left = backlog.count;
     if (left > 0) console.warn(`millrace-client: no node has confirmed ${left} calls, so the bill may differ`);
     return left;
