@@ -63,7 +63,7 @@ async function slowNode(t) {
     assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
     return node.calls.filter(isUndo).map(({ body }) => body.key);
   }
-  return { client, clock, undoneKeys };
+  return { client, clock, node, undoneKeys };
 }
 
 test("a slow refusal is undone, since a proxy may have sent a copy", async (t) => {
@@ -85,6 +85,16 @@ test("a flood of slow refusals gets few undos", async (t) => {
   const { length } = await undoneKeys();
   assert.ok(length > 1_024 && length <= 1_024 + 6 * 10, `${length} undos in six seconds`);
 });
+
+for (const headers of [{ Server: "nginx" }, { Via: "1.1 Caddy" }]) {
+  test(`behind a proxy that names itself in ${Object.keys(headers)}, each slow refusal is undone`, async (t) => {
+    const { client, clock, node, undoneKeys } = await slowNode(t);
+    node.headers = headers;
+    clock.delayMs = 2;
+    await Promise.all(Array.from({ length: 2_000 }, () => client.acquire("api", "flood")));
+    assert.ok((await undoneKeys()).length > 1_500);
+  });
+}
 
 test("a repeat with the key of an error undoes the failed call, whose own undo may be lost", async (t) => {
   for (const [method, ...cost] of [["acquire"], ["reserve", 5]]) {

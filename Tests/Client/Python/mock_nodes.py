@@ -76,6 +76,8 @@ class MockNodes:
 
     def __init__(self, count, address=("127.0.0.1", 0)):
         self.answers = [ALLOWED]
+        self.headers = {}
+        """All responses have these."""
         self.requests = []
         self.undo_answers = [UNDONE]
         self.undos = []
@@ -150,8 +152,8 @@ class MockNodes:
                     return
                 status, content, headers = (*answer, {})[:3]
                 content = content if isinstance(content, bytes) else json.dumps(content).encode()
-                self.send_response(status)
-                for name, value in {**headers, "Content-Length": len(content)}.items():
+                self.send_response_only(status)
+                for name, value in {**nodes.headers, **headers, "Content-Length": len(content)}.items():
                     self.send_header(name, value)
                 self.end_headers()
                 self.wfile.write(content)

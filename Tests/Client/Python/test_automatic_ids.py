@@ -149,6 +149,17 @@ def test_a_flood_of_slow_refusals_gets_few_undos_and_a_guards_gets_none(connect,
     assert sorted(ids(mock.undos)) == sorted(ids(mock.requests[6:9] + mock.requests[12:14]))
 
 
+@pytest.mark.parametrize("headers", [{"Server": "nginx"}, {"Via": "1.1 Caddy"}], ids=["Server", "Via"])
+def test_behind_a_proxy_that_names_itself_each_slow_refusal_is_undone(connect, mock, monkeypatch, headers):
+    monkeypatch.setattr(_slow_refusals, "BURST", 0)
+    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 0)
+    mock.answers, mock.headers = [REFUSED], headers
+    limiter = connect(mock.addresses)
+    assert not limiter.acquire("api", "ann")
+    limiter.close()
+    assert ids(mock.undos) == ids(mock.requests)
+
+
 @pytest.mark.parametrize(
     ("end", "answers", "expected"),
     [

@@ -4,7 +4,7 @@
 /** @import { Transport } from "./transport.js" */
 import { batchOf, isFailure, repliesIn } from "./batch.js";
 import { nodeModule } from "./connections.js";
-import { instant, requestTo, sendAlone } from "./requests.js";
+import { instant, isFromProxy, requestTo, sendAlone } from "./requests.js";
 import { afterAttentiveMs, onAbort } from "./signals.js";
 import { parseObject } from "./verdicts.js";
 
@@ -203,7 +203,8 @@ export class Joiner {
     const request = requestTo(node, "POST", "/v1/batch", batchOf(entries, this.#releases.take(room)));
     request.hasFailed = (status, text) => read(status, text).some(isFailure);
     try {
-      const { status, text } = await this.#transport.send(node.url, request, timeoutMs, abandoned.signal);
+      const { status, headers, text } = await this.#transport.send(node.url, request, timeoutMs, abandoned.signal);
+      node.hasProxy = isFromProxy(headers);
       return read(status, text);
     } finally {
       for (const stop of clocks) stop();

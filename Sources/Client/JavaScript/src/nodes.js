@@ -12,6 +12,7 @@ const CHECK_AFTER_MS = 1_000;
  * @typedef {object} Node
  * @property {URL} url
  * @property {number} health
+ * @property {boolean} [hasProxy] Its last response came from a proxy that names itself.
  * @property {number} checkAt
  * @property {number} unjoined The number of its calls in flight that cannot be joined.
  */

@@ -61,9 +61,16 @@ export async function sendAlone(transport, node, attempt) {
   attempt.node = node;
   attempt.sentAt = instant();
   const response = await transport.send(node.url, request, timeoutMs, call.signal);
+  node.hasProxy = isFromProxy(response.headers);
   const isFromLeader = needsLog(call) ? saysHere(response.headers.get("Millrace-Leader")) : undefined;
   return { status: response.status, headers: response.headers, body: bodyIn(response, node), isFromLeader };
 }
+
+/**
+ * A node sends neither of these fields. Nor do some proxies.
+ * @type {(headers: Reply["headers"]) => boolean}
+ */
+export const isFromProxy = (headers) => Boolean(headers.get("Server") ?? headers.get("Via"));
 
 /** @type {(field: string | null) => boolean} */
 const saysHere = (field) => (field ?? "").split(";").includes("here");

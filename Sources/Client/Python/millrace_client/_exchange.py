@@ -44,6 +44,8 @@ class Node:
         self.health: int = Health.GOOD
         self.leads = False
         """Its last answer to a lone call that needs the log came from the leader, and it has not failed since."""
+        self.has_proxy = False
+        """Its last response came from a proxy that names itself."""
         self.probe_at = 0.0
         self.attempts: set[object] = set()
         """Those under way. Unlike a number, a set needs no lock."""

@@ -61,6 +61,10 @@ class Response:
         """The fields that the client reads, spelt as in the answers of a batch."""
         return {_USUAL_NAMES[name]: value for name, value in self.headers.items() if name in _USUAL_NAMES}
 
+    def is_from_proxy(self) -> bool:
+        """A node sends neither of these fields. Nor do some proxies."""
+        return "server" in self.headers or "via" in self.headers
+
     def is_from_leader(self) -> bool:
         return "here" in self.headers.get("millrace-leader", "").split(";")
 

@@ -57,6 +57,7 @@ class Batch:
 
     def _read(self, response: Response) -> bool:
         node, count, status, body = self.node, len(self.attempts), response.status, json_object(response.content)
+        node.has_proxy = response.is_from_proxy()
         if count == 1:
             leads = response.is_from_leader() if self.attempts[0].call.needs_log() else None
             self._outcomes = [Answer(status, response.usual_headers(), body, node, self.sent_at, leads)]

@@ -1,6 +1,7 @@
 """Which refusals are undone, although the client knows of no other attempt.
 
 A slow refusal may answer a proxy's own repeat. The cluster remembers no refusal, so the first copy could still count.
+Where no proxy has shown itself, there is probably none, and the undos are rationed.
 """
 
 import math
@@ -24,6 +25,8 @@ class SlowRefusals:
     def needs_undo(self, answer: Answer) -> bool:
         if answer.status != 429 or answer.is_prompt(time := now()):
             return False
+        if answer.node.has_proxy:
+            return True
         left = min(BURST, self._undos_left + (time - self._counted_at) * PER_SECOND)
         if left >= 1:
             self._undos_left, self._counted_at = left - 1, time

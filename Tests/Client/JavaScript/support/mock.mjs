@@ -41,7 +41,8 @@ function partOf(batch, { do: verb = "acquire", id, idempotencyKey, automaticId, 
  * Each call of a batch is among its calls, and `batches` has the whole requests. If a call gets no proper answer, so
  * does its batch. `batchAnswers` are for the next whole batches. `released` has the ids that the batches release.
  *
- * Unless it `mayBeSlow`, no refusal is undone just because a busy machine has delayed it.
+ * All responses have its `headers`. Unless it `mayBeSlow`, no refusal is undone just because a busy machine has
+ * delayed it.
  */
 export async function mockNode(t, answer = () => allowed(), { mayBeSlow = false } = {}) {
   if (!mayBeSlow) SlowRefusals.prototype.needsUndo = () => false;
@@ -73,7 +74,10 @@ export async function mockNode(t, answer = () => allowed(), { mayBeSlow = false 
     response.on("close", () => Object.assign(call, { isClosed: true }));
     const { status = 200, headers, body, hangsUp } = await answerTo(call);
     if (hangsUp) request.socket.destroy();
-    else response.writeHead(status, headers).end(typeof body === "string" ? body : JSON.stringify(body));
+    else
+      response
+        .writeHead(status, { ...node.headers, ...headers })
+        .end(typeof body === "string" ? body : JSON.stringify(body));
   });
   return node;
 }
