@@ -121,6 +121,12 @@ class RealNodes:
             response = connection.getresponse()
             return response.status, json.load(response)
 
+    def leader(self):
+        """Its index, once the first node knows one."""
+        found = []
+        eventually(lambda: found.append(self.ask(0, "GET", "/v1/cluster")[1].get("leader")) or found[-1])
+        return found[-1] - 1
+
     def check(self, rule, headers):
         """Counts a visitor, as a reverse proxy does."""
         with closing(http.client.HTTPConnection(self.addresses[0], timeout=30)) as connection:

@@ -62,20 +62,15 @@ def test_the_export_equals_the_programs_own_count(nodes, make_client):
         goal = {key: steps[key] + 5 for key in keys}
         eventually(lambda: any(w.done() for w in workers) or all(steps[key] >= goal[key] for key in keys), within=120)
 
-    def leader():
-        found = []
-        eventually(lambda: found.append(nodes.ask(0, "GET", "/v1/cluster")[1].get("leader")) or found[-1])
-        return found[-1] - 1
-
     with ThreadPoolExecutor(len(keys)) as threads:
         workers = [threads.submit(work, key) for key in keys]
         try:
             let_all_work()
-            nodes.kill(killed := leader())
+            nodes.kill(killed := nodes.leader())
             let_all_work()
             nodes.start(killed)
             nodes.wait_until_ready()
-            paused = nodes.processes[leader()]
+            paused = nodes.processes[nodes.leader()]
             paused.send_signal(signal.SIGSTOP)
             let_all_work()
             paused.send_signal(signal.SIGCONT)
@@ -147,9 +142,10 @@ def test_only_the_calls_in_flight_meet_a_lost_node(nodes, make_client, attempts,
 
     for limiter in clients:
         work(limiter)
-    nodes.processes[0].send_signal(fault)
+    # Lone calls under a meter might never meet another node.
+    nodes.processes[lost := nodes.leader()].send_signal(fault)
     attempts.clear()
     with ThreadPoolExecutor(2 * WORKERS_OF_A_CLIENT) as threads:
         list(threads.map(work, WORKERS_OF_A_CLIENT * clients))
     for kind in KINDS:
-        assert 1 <= attempts.count((kind, nodes.ports[0])) <= WORKERS_OF_A_CLIENT
+        assert 1 <= attempts.count((kind, nodes.ports[lost])) <= WORKERS_OF_A_CLIENT

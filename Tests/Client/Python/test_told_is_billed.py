@@ -125,20 +125,15 @@ def disturb(nodes, application):
         goal = application.events["allowed"] + 3
         eventually(lambda: application.events["allowed"] >= goal, within=120)
 
-    def leader():
-        found = []
-        eventually(lambda: found.append(nodes.ask(0, "GET", "/v1/cluster")[1].get("leader")) or found[-1])
-        return found[-1] - 1
-
     # Whatever the machine's speed, each kind of request comes before the faults.
     eventually(lambda: application.events.keys() >= {"refused", "Refused", "undone", "chunk", "HungUp"}, within=120)
     for shift in (1, 0):  # A follower, and then the leader.
-        paused = nodes.processes[(leader() + shift) % 3]
+        paused = nodes.processes[(nodes.leader() + shift) % 3]
         paused.send_signal(signal.SIGSTOP)
         time.sleep(3.5)
         paused.send_signal(signal.SIGCONT)
         let_it_serve()
-    killed = [first := leader(), (first + 1) % 3]
+    killed = [first := nodes.leader(), (first + 1) % 3]
     for node in killed:
         nodes.kill(node)
     for node in killed:

@@ -8,7 +8,11 @@ import { Client, Connections, express, rateLimit } from "../support/package.mjs"
 let cluster;
 before(async () => {
   cluster = await Cluster.start({
-    rules: "rules: [{name: api, quota: 100000000/1000d}, {name: noticed, quota: 100/1000d, notifyAt: [80%]}]",
+    rules: `
+rules:
+  - {name: api, quota: 100000000/1000d}
+  - {name: noticed, quota: 100/1000d, notifyAt: [80%]}
+  - {name: guard, rate: 100000/s}`,
   });
 });
 after(() => cluster?.stop());
@@ -104,7 +108,6 @@ test("a reader gets each notice once while nodes are killed and paused", async (
 for (const [name, signal] of Object.entries({ "falls silent": "SIGSTOP", dies: "SIGKILL" })) {
   test(`after a node ${name}, only the calls in flight have an attempt there`, async (t) => {
     await cluster.ready();
-    // Lone calls with an idempotency key go to the leader, and might never meet this node.
     const client = new Client(cluster.addresses, { timeoutMs: 120_000 });
     const { send } = Connections.prototype;
     let failures = 0;
@@ -113,7 +116,8 @@ for (const [name, signal] of Object.entries({ "falls silent": "SIGSTOP", dies: "
       if (url.host === cluster.addresses[2] && request.method === "POST") response.catch(() => failures++);
       return response;
     });
-    const callers = Array(4).fill(() => client.acquire("api", name));
+    // Lone calls under a meter go to the leader, and might never meet this node.
+    const callers = Array(4).fill(() => client.acquire("guard", name));
     await during(callers, async (progress) => {
       await progress();
       failures = 0;
