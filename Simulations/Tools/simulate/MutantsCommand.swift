@@ -9,7 +9,7 @@ struct MutantsCommand: AsyncParsableCommand {
         discussion: """
             The bugs are text replacements in Simulations/Tools/Mutants. This command applies all of them to a copy of the sources in
             .build-mutants, builds the copy once, and then turns on one bug at a time. Building takes some minutes the first
-            time; hunting all bugs takes about half an hour on two cores.
+            time; hunting all bugs takes over an hour on two cores.
             """)
 
     @Option(help: "The maximum number of seeds to try for each bug.")
