@@ -161,9 +161,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     package mutating func abandon(turns numbers: [UInt64]) { holder.abandon(turns: numbers) }
 
     /// Takes automatic ids whose calls nobody will repeat or undo.
-    package mutating func release(_ ids: [IdempotencyKey], now: ClockTime) {
-        accounts.release(ids, in: replica, now: now)
-    }
+    package mutating func release(_ ids: [IdempotencyKey], now: ClockTime) { accounts.release(ids, now: now) }
 
     /// Takes a caller's request for a slot, or about one. Its answer will have the same number.
     ///
@@ -354,9 +352,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func submit(_ operation: AccountOperation, forReader number: UInt64, now: ClockTime) {
-        guard replica.servedGenesis != nil, replica.state.accounts.journal.takes(operation) else {
-            return outputs.journalAnswers.append(
-                (number, .unavailable(replica.servedGenesis == nil ? .starting : .notUpgraded)))
+        guard replica.servedGenesis != nil else {
+            return outputs.journalAnswers.append((number, .unavailable(.starting)))
         }
         submit(operation, for: .journal(number), now: now)
     }

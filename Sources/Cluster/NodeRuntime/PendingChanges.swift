@@ -32,11 +32,6 @@ struct PendingChanges: ~Copyable {
     ) -> UInt64 {
         let command: Command = command(replica.request(nextNumber))
         guard !replica.state.awaitsSwitch else { return completeAtOnce(PendingChanges.starting, into: &outputs) }
-        guard command.firstFormat <= replica.state.format else {
-            let reason: String =
-                "not all nodes run this version yet, and the older ones do not know such changes: upgrade them first"
-            return completeAtOnce(.notProposed(reason), into: &outputs)
-        }
         let number: UInt64 = begin(at: replica.ticks)
         completeIfRefused(number, announce(command, to: &replica), into: &outputs)
         return number

@@ -108,34 +108,10 @@ extension AccountTable {
         if bucket.isAccount { books.store.keys.prefetch(bucket.id, isOfRule: bucket.ruleHash != 0, step) }
     }
 
-    /// A request in the log's format; nil if that lacks one of its changes.
-    package func fitted(_ request: KeyRequest) -> KeyRequest? {
-        guard semantics.lacksRows else { return request }
-        var fitted: KeyRequest = request
-        // That is what a planned end does by itself there.
-        fitted.items.removeAll { $0.action == .thenSameWindow }
-        let isNew: Bool = fitted.items.contains { item in
-            switch item.action {
-            case .cap, .replay, .startMonth: true
-            default: false
-            }
-        }
-        return isNew || !request.others.isEmpty ? nil : fitted
-    }
-
     /// Whether the log would make a request's changes now, unless they are a repeat.
     package func accepts(_ request: KeyRequest) -> Bool {
         ChangeSteps(request, books).map { $0.refusal(books) == nil } ?? false
     }
-
-    /// Whether the log's format has labels in a commit.
-    var takesLabelsOfCommits: Bool { !semantics.lacksRows }
-
-    /// Whether the log's format can end a reservation without remembering the id of its commit.
-    var endsWithoutIDs: Bool { !semantics.lacksRows }
-
-    /// Whether the log's format has automatic ids, and their release.
-    package var hasAutomaticIDs: Bool { !semantics.keepsIDsAlike }
 
     /// Whether a holder may borrow with this request. It may not under a meter, or under a slow rate.
     func lends(to request: borrowing AccountRequest, drift: DriftBound) -> Bool {

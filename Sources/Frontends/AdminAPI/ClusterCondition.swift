@@ -180,7 +180,7 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
                     + "new ones, and such calls fail. Grants and refunds fail when those of a week fill half of it. "
                     + "Give the nodes more memory for keys.")
         }
-        // Clients of 0.5.0 never release their ids, so many clusters have no room for a whole day of them.
+        // Callers' own ids are never released, so many clusters have no room for a whole day of them.
         if let minutes = status.idsKeptForMinutes, minutes < 60 {
             problems.append(
                 "Idempotency keys are forgotten after only \(minutes) minutes, so a later repeat counts again. "

@@ -63,7 +63,7 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var members: [Member] = []
     public var ranges: [Range] = []
     public var commitIndex: UInt64 = 0
-    /// The format of the log's new entries; nil before the cluster is formed, and from a node of 0.5.0.
+    /// The format of the log's new entries; nil before the cluster is formed.
     public var logFormat: Int?
     /// Nil until two nodes have compared their states.
     public var comparison: Comparison?

@@ -40,7 +40,7 @@ extension Node {
         throw ControlError(
             .unavailable,
             "the purge is complete at \(purged.count) of \(all.count) nodes, and node \(missing) may still have erased "
-                + "names: it does not answer, runs an earlier release, or has a full disk")
+                + "names: it does not answer, or has a full disk")
     }
 
     /// Has all nodes that answer save a snapshot of a new entry, and returns that entry.

@@ -14,11 +14,7 @@ struct RuleChanger {
 
     /// Makes all changes or none, and returns the index of their entry. With `force`, they may lose data.
     func change(_ changes: [RuleChange], by author: String, force: Bool) async throws(ControlError) -> UInt64 {
-        guard !force, try await onReplica({ $0.logChecksLosses }) else {
-            // During an upgrade, the log cannot watch the keys, and only the survey stands in the way.
-            if !force { _ = try await proveHarmless(changes) }
-            return try index(of: await driver.change(changes, by: author, when: .always))
-        }
+        if force { return try index(of: await driver.change(changes, by: author, when: .always)) }
         var result: Completion.Result = await driver.change(changes, by: author, when: .ifHarmless(surveyed: 0))
         for _ in 0..<RuleChanger.maximumSurveys where result == .refused(RuleCondition.needsSurvey) {
             result = await driver.change(

@@ -76,22 +76,23 @@ struct ClusterMembersTests {
         }
     }
 
-    @Test("Only a newer format is switched on, and nodes serve from format 14 on")
+    @Test("Only a newer format is switched on, and nodes serve from format 15 on")
     func formats() throws {
         var state = ReplicatedState()
         #expect(state.apply(.upgrade(to: .rates), at: 1) == [.upgraded(.rates)])
         #expect(state.apply(.upgrade(to: .rates), at: 2) == [])
         #expect(state.apply(.upgrade(to: .fixedMembers), at: 3) == [])
-        #expect(state.awaitsSwitch == true)
         _ = state.apply(.upgrade(to: .ledger), at: 4)
-        #expect(state.snapshot()[0] == 16 && state.awaitsSwitch == false)
-        #expect(try ReplicatedState(snapshot: state.snapshot()).format == .ledger)
+        #expect(state.awaitsSwitch == true)
+        _ = state.apply(.upgrade(to: .rows), at: 5)
+        #expect(state.snapshot()[0] == 17 && state.awaitsSwitch == false)
+        #expect(try ReplicatedState(snapshot: state.snapshot()).format == .rows)
     }
 
     @Test("No entry is written in an earlier format, and only the first two may come before the switch")
     func entryFormats() {
-        #expect(Command.upgrade(to: .ledger).encoded(as: .fixedMembers)[0] == 14)
-        #expect([Command.upgrade(to: .ledger), CommandWriter.genesis].allSatisfy { $0.firstFormat == .fixedMembers })
-        #expect(Command.assign([]).firstFormat == .ledger)
+        #expect(Command.upgrade(to: .rows).encoded(as: .ledger)[0] == 15)
+        #expect([Command.upgrade(to: .rows), CommandWriter.genesis].allSatisfy { $0.firstFormat == .fixedMembers })
+        #expect(Command.assign([]).firstFormat == .rows)
     }
 }

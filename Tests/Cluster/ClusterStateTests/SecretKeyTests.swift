@@ -77,9 +77,9 @@ struct SecretKeyTests {
 
     @Test(arguments: [true, false])
     func aCustomerKeepsEverythingButItsName(isUpgrade: Bool) throws {
-        let log = try Log(format: isUpgrade ? .oldestServed : .newest, header: isUpgrade ? "X-Api-Key" : "X-Shop")
+        let log = try Log(format: isUpgrade ? .ledger : .newest, header: isUpgrade ? "X-Api-Key" : "X-Shop")
         let (late, version) = (log.request(5, of: Self.credential), log.state.applied)
-        #expect(log.hasCredential)
+        #expect(isUpgrade ? log.bills[Self.credential] != nil : log.hasCredential)
         if isUpgrade { log.apply(.upgrade(to: .newest)) } else { log.put(log.rule.withSecretKeys) }
         log.operate(.request(late))
         log.act(.credit(1), on: Self.credential)
@@ -104,7 +104,7 @@ struct SecretKeyTests {
     }
 
     @Test func aCustomersNumberStaysReadable() throws {
-        let log = try Log(format: .oldestServed, header: "X-Customer-Id")
+        let log = try Log(format: .ledger, header: "X-Customer-Id")
         log.apply(.upgrade(to: .newest))
         #expect(log.bills[Self.credential]?.usage.map(\.used) == [60, 30])
     }

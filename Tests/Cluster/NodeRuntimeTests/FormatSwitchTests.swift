@@ -13,8 +13,7 @@ struct FormatSwitchTests {
     private let voters = (1...3).map { Member(id: NodeID($0)) }
 
     @Test(arguments: [[2, 3], [2]] as [[UInt32]]) func aMajorityIsEnough(followers: [UInt32]) throws {
-        #expect(
-            try format(of: Membership(voters: voters), followers) == (followers.count == 2 ? .newest : .oldestServed))
+        #expect(try format(of: Membership(voters: voters), followers) == .rows)
     }
 
     @Test func aChangeOfMembersThatWasUnderWayIsNoObstacle() throws {
@@ -33,7 +32,7 @@ struct FormatSwitchTests {
                 try? Command(decoding: $0.payload)
             }
             let isStarting: Bool = node.directory == nil && node.image() == nil && node.endOfJournal == nil
-            #expect(isStarting && proposed.allSatisfy { $0 == .upgrade(to: .ledger) })
+            #expect(isStarting && proposed.allSatisfy { $0 == .upgrade(to: .rows) })
         }
         #expect(ticksBefore > 20)
     }

@@ -38,12 +38,6 @@ import Testing
         #expect(NodeStatus(incarnation: 7, applied: 9, served: 3, isDraining: true).encoded().starts(with: start))
     }
 
-    @Test("A node of 0.5.0 may end its status after the address, while its log has an earlier format")
-    func shortStatus() {
-        let status = NodeStatus(incarnation: 7, applied: 9, served: 3, isDraining: false)
-        #expect(NodeStatus(decoding: status.encoded().dropLast(9)) == status)
-    }
-
     @Test func changedReportsNeverTrap() {
         var (generator, taken) = (SplitMix64(seed: 1), 0)
         let corpus = (0..<50).map { _ in status(&generator).encoded() }

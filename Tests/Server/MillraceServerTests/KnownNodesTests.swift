@@ -7,7 +7,7 @@ import Testing
 
 struct KnownNodesTests {
     private static let address = Address(host: "fd00::2", port: 6_379)
-    private let serving = NodeFacts(version: "0.3.0-rc.1", respAddress: address, phase: .serving)
+    private let serving = NodeFacts(version: "0.7.0-rc.1", respAddress: address, phase: .serving)
     private var knownNodes: KnownNodes {
         KnownNodes(node: NodeID(1), facts: NodeFacts(version: "0.2.0", respAddress: nil))
     }
@@ -18,17 +18,17 @@ struct KnownNodesTests {
         var refusing: NodeFacts = serving
         refusing.isRulesFileRefused = true
         #expect(NodeFacts(decoding: refusing.encoded[...]) == refusing)
-        // What 0.5.0 sends.
-        #expect(NodeFacts(decoding: serving.encoded.dropLast(10)) == serving)
-        for count in 0..<serving.encoded.count - 11 {
+        for count in 0..<serving.encoded.count {
             #expect(NodeFacts(decoding: serving.encoded.prefix(count)) == nil)
         }
     }
 
-    @Test(arguments: [("0.4.0", true), ("0.3.0-rc.1", true), ("0.5.0", false), ("0.10.0", false), ("1.0.0", false)])
+    @Test(arguments: [("0.5.0", true), ("0.3.0-rc.1", true), ("0.6.0", false), ("0.10.0", false), ("1.0.0", false)])
     func aPeerBeforeTheLastReleaseIsRefusedWithTheRemedy(version: String, isRefused: Bool) {
         var knownNodes: KnownNodes = knownNodes
-        knownNodes.introduced(NodeID(2), with: NodeFacts(version: version, respAddress: nil).encoded[...])
+        // The refused releases end their facts after `disk`.
+        let facts: [UInt8] = NodeFacts(version: version, respAddress: nil).encoded
+        knownNodes.introduced(NodeID(2), with: facts.dropLast(isRefused ? 10 : 0))
         #expect(knownNodes.objection(to: NodeID(2))?.contains("stop all nodes") == (isRefused ? true : nil))
         #expect(knownNodes.notReadyReason(given: "no leader")?.contains(version) == isRefused)
         #expect(knownNodes.notReadyReason(given: nil) == nil)

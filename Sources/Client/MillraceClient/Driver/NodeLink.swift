@@ -153,10 +153,10 @@ final class NodeLink: ChannelInboundHandler {
             delegate?.linkIsUp(self, welcome)
         case (_, .refusal):
             let refusal = try Refusal.read(frame.body)
-            // A node before 0.5.0 would advise an older client.
+            // A node with an earlier protocol would advise an older client.
             end(
                 why: refusal.reason == .otherVersion
-                    ? "\(refusal.text) (this client needs nodes of 0.5.0 or later)" : refusal.text)
+                    ? "\(refusal.text) (this client needs nodes of 0.6.0 or later)" : refusal.text)
         case (.established, .probe):
             break
         case (_, let kind):

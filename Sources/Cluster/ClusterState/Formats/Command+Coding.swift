@@ -11,8 +11,6 @@ extension Command {
     public var firstFormat: Format {
         switch self {
         case .genesis, .upgrade: .fixedMembers
-        case .rules(_, _, _, .ifHarmless): .rows
-        case .rules(let changes, _, _, _) where changes.contains(where: \.needsRows): .rows
         default: .oldestServed
         }
     }
@@ -335,14 +333,5 @@ extension ByteReader {
             }
         }
         return floors
-    }
-}
-
-extension RuleChange {
-    fileprivate var needsRows: Bool {
-        guard case .put(let rule) = self else { return false }
-        // An hour was the default, which had no bytes.
-        return rule.hasOverage || rule.hasSecretKeys || rule.lends || rule.hasShiftedYears
-            || rule.rememberIdsFor == IdempotencyKey.lifeOfAutomatic
     }
 }

@@ -35,7 +35,7 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     case rows = 15
 
     /// The oldest format in which a node serves and writes. It only replays an earlier log, and switches that.
-    public static let oldestServed: Format = .ledger
+    public static let oldestServed: Format = .rows
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!
 

@@ -75,8 +75,8 @@ public struct StateImage: Sendable {
         accounts.encode(into: &writer)
         writer.write(slots)
         restores.encode(into: &writer)
-        if format >= .rows || domains != Domains() { writer.write(domains) }
-        if format >= .rows { watches.encode(into: &writer) }
+        writer.write(domains)
+        watches.encode(into: &writer)
         return writer.bytes
     }
 

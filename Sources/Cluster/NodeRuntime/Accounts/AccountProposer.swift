@@ -158,9 +158,7 @@ struct AccountProposer: ~Copyable {
     }
 
     /// Takes automatic ids that their callers no longer need.
-    mutating func release(_ ids: [IdempotencyKey], in replica: borrowing Replica, now: ClockTime) {
-        if replica.state.accounts.hasAutomaticIDs { releases.add(ids, now: now) }
-    }
+    mutating func release(_ ids: [IdempotencyKey], now: ClockTime) { releases.add(ids, now: now) }
 
     /// Shares the budget again if that is due. Returns the operations that make room: releases, and a leader's.
     mutating func tick(_ replica: borrowing Replica, owner: inout Owner, now: ClockTime) -> [AccountOperation] {

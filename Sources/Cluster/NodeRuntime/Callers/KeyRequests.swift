@@ -100,8 +100,6 @@ struct KeyRequests: ~Copyable {
         var key: KeyState? = isKnown ? Self.keyState(by: decided.decision, for: asked.request, in: directory) : nil
         let account: Account = state.accounts.account(of: asked.request.items[0].key, rule: asked.request.rule)
         key?.terms = account.ownTerms ?? KeyTerms()
-        // Clients do not show it, and those of 0.5.0 cannot read it.
-        if asked.asker.client != nil { key?.terms.startMonth = nil }
         key?.planEnd = account.endOfPlan(after: state.accounts.clock.time)
         let isLost: Bool = key == nil && asked.request.isReadOnly
         return end(decided.number, isLost ? .unavailable("the key's owner cannot be reached: try again") : .done(key))
@@ -173,7 +171,7 @@ struct KeyRequests: ~Copyable {
         if let reset = open[number]!.resets.popLast() { return .decide(reset) }
         let asked: Open = open[number]!
         // A request that only shows a key goes through the log too, so that it sees all earlier changes.
-        return .submit(.change(state.accounts.fitted(asked.request)!, by: asked.origin), for: number)
+        return .submit(.change(asked.request, by: asked.origin), for: number)
     }
 
     private mutating func end(_ number: UInt64, _ answer: KeyAnswer) -> Step {
@@ -191,10 +189,6 @@ struct KeyRequests: ~Copyable {
         if let fault = request.fault { return .refused(fault) }
         guard request.parts.allSatisfy({ Rule.isName($0.rule) }) else { return .noSuchRule }
         guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
-        guard state.accounts.fitted(request) != nil else {
-            return .unavailable(
-                "not all nodes run this version yet, and the older ones do not know such changes: upgrade them first")
-        }
         guard open.count < KeyRequests.maximumCount, bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
         }

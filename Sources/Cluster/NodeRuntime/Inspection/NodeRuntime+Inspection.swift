@@ -89,9 +89,6 @@ extension NodeRuntime {
 
     // MARK: What a change of rules would do
 
-    /// Whether the log has ``RuleCondition/ifHarmless(surveyed:)``.
-    package var logChecksLosses: Bool { replica.state.format >= .rows }
-
     /// Why these changes must not reach the log; nil if they may.
     func refusal(ofProposing changes: [RuleChange]) -> String? {
         replica.state.refusal(ofSize: changes)

@@ -101,8 +101,7 @@ struct Replica: ~Copyable {
         guard let genesis = servedGenesis else { return nil }
         return RuleDirectory(
             rules: state.housedRules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
-            drift: genesis.parameters.drift, index: DomainIndex(state.domains),
-            hasAutomaticIDs: state.accounts.hasAutomaticIDs)
+            drift: genesis.parameters.drift, index: DomainIndex(state.domains))
     }
 
     /// The same as messages to clients; none unless nodes serve.

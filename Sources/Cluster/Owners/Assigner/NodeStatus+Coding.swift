@@ -34,8 +34,8 @@ extension NodeStatus {
             let host = try reader.readString(limit: Address.maximumHostBytes)
             let port = Int(try reader.read(UInt16.self))
             if !host.isEmpty, port > 0 { address = Address(host: host, port: port) }
-            if reader.remaining > 0 { misses = try reader.read() }
-            if reader.remaining > 0 { (maximumKeys, isMeasuring) = (try reader.read(), try reader.readBool()) }
+            misses = try reader.read()
+            (maximumKeys, isMeasuring) = (try reader.read(), try reader.readBool())
             if reader.remaining > 0 { wallClock = try reader.read(Int64.self) }
             if reader.remaining > 0 { wallLeap = try reader.readVarying() }
             while reader.remaining > 0, refill.count < 2 { refill.append(try reader.readRefillEstimate()) }

@@ -209,11 +209,6 @@ package struct Journal: Sendable {
         return .acknowledged(waiting: waiting(after: readers.place(of: reader)), outboxUsed: used)
     }
 
-    /// Whether the log's format has an operation. Nodes of the release before could not read it otherwise.
-    package func takes(_ operation: AccountOperation) -> Bool {
-        if case .acknowledge(_, JournalChange.defaultReader) = operation { true } else { !lacksReaders }
-    }
-
     mutating func apply(_ change: JournalChange) -> JournalAnswer {
         guard !lacksReaders else { return .unavailable(.notUpgraded) }
         switch change {

@@ -151,10 +151,6 @@ package struct AccountBatcher: Sendable {
         if case .change(let request, _) = operation, request.idempotencyKey != nil, request.isLikeGrant {
             recentGrants.add(1, to: table.hash(ofRule: request.rule), at: now)
         }
-        // The bill matters more than the labels, while older nodes cannot read them.
-        if case .end(let id, let actual, let call, .some) = operation, !table.takesLabelsOfCommits {
-            operation = .end(reservation: id, actual: actual, id: call)
-        }
         var takes = AccountBudget.Amounts()
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         switch operation {
@@ -182,7 +178,7 @@ package struct AccountBatcher: Sendable {
             if budget.hasID(besides: recentIDs.count(of: rule, at: now)) {
                 takes.ids = 1 + parts.count
                 recentIDs.add(takes.ids, to: rule, at: now)
-            } else if table.endsWithoutIDs {
+            } else {
                 // A reservation must be able to end. It ends once anyway, so a repeat only gets another answer.
                 call.use = .check
                 operation = .end(reservation: id, actual: actual, id: call, labels: labels)

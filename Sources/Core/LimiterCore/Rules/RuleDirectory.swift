@@ -55,8 +55,6 @@ public final class RuleDirectory: Sendable {
     let adHocPrefix: SipState
     /// Whether all requests are recorded, including those that supply their own limit.
     package let isRecorded: Bool
-    /// Whether the log's format has automatic ids. Until it has, they count as their callers' own.
-    package let hasAutomaticIDs: Bool
 
     /// The maximum number of rules of a cluster.
     public static let maximumRules = 4096
@@ -65,11 +63,8 @@ public final class RuleDirectory: Sendable {
     /// The display name for all earlier versions of rules in statistics.
     public static let earlierVersionName = "(an earlier version)"
 
-    public init(
-        rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil,
-        hasAutomaticIDs: Bool = true
-    ) {
-        (ruleIndex, self.hasAutomaticIDs) = (index, hasAutomaticIDs)
+    public init(rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil) {
+        ruleIndex = index
         self.hash = hash
         self.drift = drift
         self.rules = rules.sorted { $0.rule.name < $1.rule.name }
@@ -138,7 +133,7 @@ public final class RuleDirectory: Sendable {
         (hash, drift, rules, ruleIndex) = (other.hash, other.drift, other.rules, other.ruleIndex)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
         (cells, mask, places, adHocPrefix) = (other.cells, other.mask, other.places, other.adHocPrefix)
-        (compiled, policies, hasAutomaticIDs) = (other.compiled, other.policies, other.hasAutomaticIDs)
+        (compiled, policies) = (other.compiled, other.policies)
         templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
         self.isRecorded = isRecorded
     }

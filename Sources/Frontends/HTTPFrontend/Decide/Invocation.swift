@@ -64,7 +64,7 @@ struct Invocation {
         guard origin != .caller else { return self }
         guard let directory, origin == .insisted || isMetered(directory) else { return nil }
         var used: Invocation = self
-        if directory.hasAutomaticIDs { used.key = key.automatic }
+        used.key = key.automatic
         return used
     }
 

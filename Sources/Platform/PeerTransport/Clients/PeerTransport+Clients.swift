@@ -61,7 +61,7 @@ extension PeerTransport {
             guard case .otherVersion(let version) = reading else { return nil }
             let remedy: String =
                 version < ClientHello.version
-                ? "build the program again with MillraceClient 0.5.0 or later" : "upgrade the nodes first"
+                ? "build the program again with MillraceClient 0.6.0 or later" : "upgrade the nodes first"
             return Refusal(
                 .otherVersion,
                 "node \(configuration.node) speaks client protocol \(ClientHello.version), and this client speaks "

@@ -71,7 +71,7 @@ struct KnownNodes: Equatable, Sendable {
     /// Why this node cannot work with a peer; nil if it can.
     func objection(to peer: NodeID) -> String? {
         guard let facts = peers[peer], facts.isTooOld else { return nil }
-        return "node \(peer) runs Millrace \(facts.version), and node \(node) works only with 0.5.0 or later: stop all "
+        return "node \(peer) runs Millrace \(facts.version), and node \(node) works only with 0.6.0 or later: stop all "
             + "nodes, copy their data folders, and start them all with the new program (docs/operating/upgrades.md)"
     }
 

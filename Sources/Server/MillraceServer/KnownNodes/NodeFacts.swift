@@ -16,7 +16,7 @@ import WriteAheadLog
 ///     folder       two UInt64      the oldest entry in its data folder, and that of its newest snapshot
 ///     renewal      UInt64          the entry at which it asks all nodes to renew their folders
 ///
-/// The fields after `disk` may be missing, and later versions may add fields at the end.
+/// A starting node leaves out the last two fields, and later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
     /// Whether Redis clients should use the node. A process goes through the phases in this order.
     enum Phase: UInt8, Sendable {
@@ -35,15 +35,15 @@ struct NodeFacts: Equatable, Sendable {
     /// The node's state at the last entries that the leader has named, oldest first.
     var digests: [StateDigest] = []
     var isRulesFileRefused: Bool = false
-    /// Nil if its release does not tell.
+    /// Nil until the node has told it.
     var folder: FolderSpan?
     var wantedRenewal: LogIndex = 0
 
     /// Nodes do not finish a digest at the same moment, so the one before is needed too.
     static let maximumDigests: Int = 2
 
-    /// Whether its release is older than 0.5.0. Such a node would serve in a log format that this one only reads.
-    var isTooOld: Bool { version.split(separator: ".").compactMap { Int($0) }.lexicographicallyPrecedes([0, 5]) }
+    /// Whether its release is older than 0.6.0. Such a node would serve in a log format that this one only reads.
+    var isTooOld: Bool { version.split(separator: ".").compactMap { Int($0) }.lexicographicallyPrecedes([0, 6]) }
 
     /// The facts of a node that tells none.
     static let ofFirstVersion = NodeFacts(version: "0.1.0", respAddress: nil)
@@ -80,21 +80,24 @@ extension NodeFacts {
             let phase: UInt8 = try? reader.read(), !version.isEmpty, Self.isPlain(version), Self.isPlain(address)
         else { return nil }
         self.init(
-            version: version, respAddress: try? Address(parsing: address), phase: Phase(rawValue: phase) ?? .stopping,
-            isDiskNearlyFull: (try? reader.readBool()) ?? false)
-        let texts: [String]? = try? reader.readEach(limit: UnsupportedRequests.maximumShown, bytesEach: 4) {
+            version: version, respAddress: try? Address(parsing: address), phase: Phase(rawValue: phase) ?? .stopping)
+        // A node of an earlier release sends fewer fields, and its version is enough to refuse it.
+        do { try readDetails(from: &reader) } catch { guard isTooOld else { return nil } }
+    }
+
+    private mutating func readDetails(from reader: inout ByteReader) throws(DecodingFailure) {
+        isDiskNearlyFull = try reader.readBool()
+        let texts: [String] = try reader.readEach(limit: UnsupportedRequests.maximumShown, bytesEach: 4) {
             (reader: inout ByteReader) throws(DecodingFailure) -> String in try reader.readString(limit: 256)
         }
-        unsupported = (texts ?? []).filter { $0.utf8.allSatisfy { (0x20...0x7E).contains($0) } }
-        guard texts != nil, let more: UInt8 = try? reader.read() else { return }
+        unsupported = texts.filter { $0.utf8.allSatisfy { (0x20...0x7E).contains($0) } }
+        let more: UInt8 = try reader.read()
         if !unsupported.isEmpty { moreUnsupported = more }
-        let reported: [StateDigest]? = try? reader.readEach(limit: Self.maximumDigests, bytesEach: 16) {
+        digests = try reader.readEach(limit: Self.maximumDigests, bytesEach: 16) {
             (reader: inout ByteReader) throws(DecodingFailure) -> StateDigest in
             try StateDigest(entry: reader.read(), checksum: reader.read())
         }
-        digests = reported ?? []
-        isRulesFileRefused = reported != nil && (try? reader.readBool()) == true
-        guard reported != nil else { return }
+        isRulesFileRefused = try reader.readBool()
         folder = try? FolderSpan(oldest: reader.read(), snapshot: reader.read())
         wantedRenewal = (try? reader.read()) ?? 0
     }

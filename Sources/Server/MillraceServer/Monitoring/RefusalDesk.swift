@@ -15,8 +15,7 @@ struct RefusalDesk {
     ) {
         guard let directory = path.directory else { return reply([]) }
         let (ids, number) = (directory.identitiesOfRefusals(of: key, inRule: rule), callers.add(reply))
-        // Nodes of 0.5.0 would close their connection. None is left once the log has automatic ids.
-        let peers: Set<NodeID> = directory.hasAutomaticIDs ? Set(transport.statistics.peers.keys) : []
+        let peers: Set<NodeID> = Set(transport.statistics.peers.keys)
         for peer in peers { transport.send(RefusalMessage.question(number: number, ids).bytes, to: peer) }
         transport.flush()
         if let all = inquiries.begin(number, own: path.refusals(of: ids), asking: peers, now: now) {

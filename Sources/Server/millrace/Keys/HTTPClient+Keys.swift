@@ -89,7 +89,7 @@ extension HTTPClient {
         while true {
             do {
                 let answer: Answer = try await repeating { try await send(method, path, body: body) }.answer
-                guard forEver, answer.status >= 500, !answer.needsUpgrade else { return answer }
+                guard forEver, answer.status >= 500 else { return answer }
                 throw failure(answer)
             } catch let failure as StartFailure where forEver {
                 warn("\(failure)\n  trying again")
@@ -124,7 +124,7 @@ extension HTTPClient {
             }
         } catch { throw unknown(error) }
         guard answer.status != 200 else { return answer }
-        guard isFirst, answer.status < 500 || answer.needsUpgrade else { throw unknown(failure(answer)) }
+        guard isFirst, answer.status < 500 else { throw unknown(failure(answer)) }
         throw failure(answer)
     }
 
@@ -136,7 +136,7 @@ extension HTTPClient {
         while true {
             do {
                 let answer: Answer = try await request()
-                if answer.status < 500 || answer.needsUpgrade || .now >= end { return (answer, isFirst) }
+                if answer.status < 500 || .now >= end { return (answer, isFirst) }
             } catch is StartFailure where .now < end {}
             isFirst = false
             try await Task.sleep(for: .milliseconds(500))
@@ -149,10 +149,4 @@ extension HTTPClient.Answer {
 
     var isReplayed: Bool { headers.contains(name: Self.replayedField) }
 
-    /// Whether the log's format does not have the call yet. A repeat helps only once all nodes are upgraded.
-    fileprivate var needsUpgrade: Bool { status == 503 && says(": upgrade") }
-
-    func says(_ problem: String) -> Bool {
-        status >= 400 && String(decoding: body, as: UTF8.self).contains(problem)
-    }
 }
