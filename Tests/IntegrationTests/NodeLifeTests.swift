@@ -99,7 +99,7 @@ extension SystemTests {
             try ClusterHarness.run(nodes: 1, with: ["--rules", file]) { cluster in
                 let node: ClusterHarness.Node = cluster.nodes[0]
                 try waitFor(burst: 5, of: "a", at: node)
-                #expect(try node.get("/metrics").body.contains("millrace_build_info{version=\"0.6.0\"} 1"))
+                #expect(try node.get("/metrics").body.contains("millrace_build_info{version=\"0.7.0\"} 1"))
                 let free: Double = try node.metric("millrace_disk_free_bytes")
                 #expect(try free > 0 && free < node.metric("millrace_disk_size_bytes"))
 

@@ -1,4 +1,4 @@
-# docker build -f docs/deploy/Dockerfile -t millrace:0.6.0 .
+# docker build -f docs/deploy/Dockerfile -t millrace:0.7.0 .
 # Both stages use the same Debian, because the program needs a C library as new as the one it was built with.
 FROM swift:6.3-bookworm AS build
 WORKDIR /src

@@ -2,7 +2,7 @@
 version: "3.8"
 
 x-node: &node
-  image: millrace:0.6.0
+  image: millrace:0.7.0
   restart: unless-stopped
   stop_grace_period: 15s
   secrets: [secret, tokens]

@@ -69,7 +69,7 @@ spec:
       containers:
         - name: millrace
           # Build it from the Dockerfile, and put the name that it has in your registry here.
-          image: millrace:0.6.0
+          image: millrace:0.7.0
           imagePullPolicy: IfNotPresent
           command:
             - /bin/sh

@@ -1,4 +1,4 @@
 extension Node {
     /// The program's version.
-    public static let version: String = "0.6.0"
+    public static let version: String = "0.7.0"
 }

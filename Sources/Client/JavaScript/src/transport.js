@@ -14,7 +14,7 @@ import { afterAttentiveMs, onAbort, unlessAborted } from "./signals.js";
  * @typedef {{ status: number, headers: Pick<Headers, "get">, text: string }} Response
  */
 
-const VERSION = "0.6.0";
+const VERSION = "0.7.0";
 
 /**
  * A browser ignores this field, or asks the server's permission to send it.

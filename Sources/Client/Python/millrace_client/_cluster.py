@@ -15,7 +15,7 @@ from ._places import Bound
 from ._released import Released
 from ._steps import TIMEOUT_SLICES, Attempt, AwaitPlace, GiveBack, Outcome, Sleep, Spawn, Steps, TakePlace, chance, now
 
-VERSION = "0.6.0"
+VERSION = "0.7.0"
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 1.0
 PROBE_INTERVAL = 1.0
