@@ -194,7 +194,7 @@ let examples: [Target] = [
 let releasedExamples: [Target] = examples.map { example in
     .executableTarget(
         name: "released-\(example.name)", dependencies: example.dependencies,
-        path: "Tests/Releases/5355d903/\(example.name)", exclude: example.exclude, swiftSettings: settings)
+        path: "Tests/Releases/9ccee4b0/\(example.name)", exclude: example.exclude, swiftSettings: settings)
 }
 
 let testTargets: [Target] = [

@@ -8,7 +8,7 @@ extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct ExamplesTests {
         /// The folder of each set of examples, by the prefix of its programs.
-        private static let folders: [String: String] = ["": "docs/examples", "released-": "Tests/Releases/5355d903"]
+        private static let folders: [String: String] = ["": "docs/examples", "released-": "Tests/Releases/9ccee4b0"]
         /// A cluster of three nodes with the example's rules, and the environment variables for the example.
         private static func run(
             _ example: String, _ prefix: String, _ body: (ClusterHarness, [String: String]) throws -> Void

@@ -31,28 +31,26 @@ struct LimitedService {
         // One client serves the whole process. It needs to reach only one of these nodes.
         let environment = ProcessInfo.processInfo.environment
         let nodes = environment["MILLRACE_NODES"] ?? "127.0.0.1:7201,127.0.0.1:7202,127.0.0.1:7203"
-        let client = try MillraceClient(
-            .init(nodes: .list(nodes.split(separator: ",").map(String.init))), logger: logger)
+        var configuration = MillraceClient.Configuration(nodes: .list(nodes.split(separator: ",").map(String.init)))
+        configuration.token = environment["MILLRACE_TOKEN"]
+        let client = try MillraceClient(configuration, logger: logger)
 
         let router = Router(context: Caller.self)
-        // A flood from one address is stopped first, whichever user it names.
+        // A flood from one address is stopped first, whichever user it names. No proxy is in front of us.
         router.add(middleware: RateLimitMiddleware(client, rule: "address", key: .address(proxies: 0)))
+        // Each user has a bucket under the rule "api". Behind a login, take the user from the context instead.
+        let byUser: RateLimitMiddleware<Caller>.Key = .header(.init("x-user")!).orAddress(proxies: 0)
         router.group("quotes")
-            // Each user has a bucket under the rule "api". Behind a login, take the user from the context instead.
-            .add(middleware: RateLimitMiddleware(client, rule: "api", key: .header(.init("x-user")!)))
+            .add(middleware: RateLimitMiddleware(client, rule: "api", key: byUser))
             .get { _, _ in "The limit is kept by all instances together.\n" }
 
         // A costly route needs tokens under two rules, all or none.
-        router.get("reports/:tenant") { request, context in
-            let tenant = try context.parameters.require("tenant")
-            let user = request.headers[.init("x-user")!] ?? "nobody"
-            let decision = try await client.acquireAll([
-                .init("api", key: user, cost: 5), .init("reports", key: tenant),
-            ])
-            guard decision.isAllowed else {
-                throw HTTPError(.tooManyRequests, message: "the limit of '\(decision.rule)' is reached")
-            }
-            return "A report for \(tenant).\n"
+        let report = RateLimitMiddleware<Caller>(client, proxies: 0) { request, context in
+            let (user, tenant) = (request.headers[.init("x-user")!], try context.parameters.require("tenant"))
+            return [.init("api", key: user ?? "", cost: 5), .init("reports", key: tenant)]
+        }
+        router.group("reports/:tenant").add(middleware: report).get { _, context in
+            "A report for \(try context.parameters.require("tenant")).\n"
         }
 
         let port = environment["PORT"].flatMap { Int($0) } ?? 8000
