@@ -22,8 +22,12 @@ def of_function(path, function):
             yield f"{path} requires {one.name}"
 
 
+def is_public(kind):
+    return not kind.__module__.startswith("millrace_client") or kind.__name__ in millrace_client.__all__
+
+
 def of_class(path, kind):
-    yield from (f"{path} is a {base.__name__}" for base in kind.__mro__[1:-1] if not base.__name__.startswith("Base"))
+    yield from (f"{path} is a {base.__name__}" for base in kind.__mro__[1:-1] if is_public(base))
     if issubclass(kind, dict):
         yield from (f"{path} has the key {name}" for name in kind.__annotations__)
         return

@@ -414,11 +414,8 @@ def test_mistakes_get_a_message_and_a_code(journal, archive, mock, postgres):
     assert "MILLRACE_TLS_CA" in with_authority.copy("--nodes", f"https://{mock.addresses[0]}", code=78)
     mock.answers = [problem(403, "forbidden")]
     assert archive.run("copy", code=78) == "error: what is wrong; what to do\n"
-    for answer in (problem(404, "unknown-path"), problem(400, "bad-request")):
-        mock.answers = [answer]
-        assert "upgrade all nodes" in archive.copy(code=75)
     mock.answers = [UNDECIDED]
-    assert "no leader" in archive.copy("--timeout", "2", code=75)
+    assert "no leader" in archive.copy("--timeout", "5", code=75)
 
 
 def test_without_the_extra_it_says_what_to_install():

@@ -262,9 +262,8 @@ def test_each_side_of_a_fork_releases_only_its_own_later_calls(mock):
         (REMEMBERED, UNDECIDED, 1),
         (REFUSED, UNDECIDED, 1),
         ((200, {**ALLOWED[1], "unlimited": True}), UNDECIDED, 1),
-        (REFUSED, problem(400, "malformed"), 0),
     ],
-    ids=["guard", "meter", "unknown", "unlimited plan", "node of 0.5.0"],
+    ids=["guard", "meter", "unknown", "unlimited plan"],
 )
 def test_a_failed_undo_warns_unless_it_changes_no_bill(connect, mock, monkeypatch, caplog, known, undo, warnings):
     monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 0.1 if warnings else 600)

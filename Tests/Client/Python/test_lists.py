@@ -12,6 +12,7 @@ from mock_nodes import DROP, UNDECIDED, problem
 
 JANUARY, FEBRUARY = "2027-01-01T00:00:00Z", "2027-02-01T00:00:00Z"
 ROW = {"plan": None, "per": "month", "start": JANUARY, "end": FEBRUARY, "used": 5, "fromCredits": 0, "limit": 9}
+ROW |= {"overage": 0}
 
 
 def usage(key, next, **more):

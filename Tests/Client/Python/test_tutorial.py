@@ -9,7 +9,8 @@ import pytest
 from guide import Step, follow, step_with, steps_of
 from millrace_client import testing
 from mock_nodes import ALLOWED, DROP, UNDECIDED
-from real_nodes import BINARY, free_dev_offset
+from ports import free_dev_offset
+from real_nodes import BINARY
 
 INVOICES = "from accounts import limiter; from invoice import invoices; billed = set()"
 
@@ -18,12 +19,16 @@ BILLED = {"acme/bob": (100, 499), "acme/carol": (1, 499)}
 
 
 @pytest.mark.system
+@pytest.mark.lengthy
 def test_the_tutorial_prints_what_it_shows(database, tmp_path):
     offset = free_dev_offset()
     # test_install.py installs the package.
     steps = [step for step in steps_of("billing") if not step.command.startswith("pip install")]
     for step in steps:
         step.command = step.command.replace("millrace dev", f"millrace dev --port-offset {offset}")
+    # Carol's worker must report its progress before it is killed, also on a busy machine.
+    often = "echo 'from millrace_client import _progress; _progress.REPORT_SECONDS = 1' >> accounts.py"
+    steps.insert(steps.index(step_with("cat > service.py", "billing")), Step(often))
     for key, (least, most) in BILLED.items():
         place = [step.command for step in steps].index(f"billed {key}")
         check = f"n=$(billed {key} | cut -d, -f2); if (({least} <= n && n <= {most})); then echo ok; else echo $n; fi"
@@ -55,8 +60,8 @@ END""",
     follow(steps, ["unused"], tmp_path)
 
 
-def released_invoices(limiter, since, billed):
-    """As the tutorial of 5355d903 has it."""
+def invoices_of_all_usage(limiter, since, billed):
+    """Bills all that credits have not paid, as for a plan without overage."""
     for row in limiter.usage("teams", per="month", since=since):
         if row.final and row.plan == "pro" and (row.key, row.end) not in billed:
             billed.add((row.key, row.end))
@@ -64,7 +69,7 @@ def released_invoices(limiter, since, billed):
 
 
 @pytest.mark.system
-def test_the_released_invoice_bills_what_pro_has_counted_however_plans_change():
+def test_an_invoice_bills_what_pro_has_counted_however_plans_change():
     plans = {"free": {}, "pro": {"quota": "1000000/month"}}
     rules = {"rules": [{"name": "teams", "quota": "100000/month", "plans": plans}]}
     chance, owed, paid, billed = random.Random(os.environ.get("SEED", "1")), Counter(), Counter(), set()
@@ -76,7 +81,7 @@ def test_the_released_invoice_bills_what_pro_has_counted_however_plans_change():
             owed[team] += cost * (decision.allowed and decision.plan == "pro")
 
         def invoice():
-            for team, tokens in released_invoices(limiter, "2027-01-10", billed):
+            for team, tokens in invoices_of_all_usage(limiter, "2027-01-10", billed):
                 paid[team] += tokens
 
         for team, steps in {"down": [("pro", 5000), ("free", 1)], "up": [("free", 60), ("pro", 7)]}.items():

@@ -332,7 +332,7 @@ def usage_of(row: dict[str, Any]) -> Usage:
         from_credits=row["fromCredits"],
         limit=row["limit"],
         final=row["final"],
-        overage=row.get("overage", 0),
+        overage=row["overage"],
     )
 
 

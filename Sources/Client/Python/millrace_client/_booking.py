@@ -136,7 +136,7 @@ class Booking:
     def _send_commit(self, committed: list[int], timeout: float) -> Steps[Answer]:
         """If the node refuses the labels, the tokens are committed without them.
 
-        Another holder of the idempotency key may have reserved with other labels, and a node of 0.5.0 takes none.
+        Another holder of the idempotency key may have reserved with other labels.
         """
         body = {"actual": self._as_sent(committed)}
         if labels := self._commit_labels:

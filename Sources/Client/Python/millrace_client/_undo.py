@@ -98,7 +98,7 @@ class Invocation:
         self._is_guarded = is_guarded
         self._receipt: Receipt | None = None
         """None if the nodes must go on remembering the call."""
-        if call.idempotency_key is not None:  # Only with an attempt can a node of 0.5.0 undo it.
+        if call.idempotency_key is not None:
             call.attempt = _attempt_of(call.automatic_id) if call.automatic_id else os.urandom(8).hex()
 
     def ask(self, timeout: float | None) -> Steps[Answer]:
@@ -192,11 +192,10 @@ class Invocation:
         try:
             yield from self.take_back(timeout)
         except InvalidCall as error:
-            # Otherwise the call itself was wrong, or a node of 0.5.0 has ignored its automatic id.
-            if error.status in (401, 403):
+            if error.status in (401, 403):  # Otherwise the call itself was wrong.
                 raise
 
 
 def _attempt_of(automatic_id: str) -> str:
-    """An automatic id is random already, and a second draw is a system call."""
+    """Applications store the ids from errors, and only an undo with the same attempt takes such a call back."""
     return automatic_id[-12:]

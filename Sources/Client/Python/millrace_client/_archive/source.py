@@ -7,7 +7,7 @@ from typing import Any
 
 from .._blocking import Client
 from .._encoding import target
-from .._errors import InvalidCall, Unavailable
+from .._errors import InvalidCall
 from .._exchange import Call
 from .failure import Exit, Failure
 
@@ -60,7 +60,7 @@ class Source:
             body = self.ask(Call("GET", path, ("lines",), wait=wait))
         except InvalidCall as error:
             raise ForeignCursor() if error.code == "foreign-cursor" else error from None
-        return Page(body["lines"], body["next"], body.get("missed", False), body.get("outboxUsed", 0))
+        return Page(body["lines"], body["next"], body.get("missed", False), body["outboxUsed"])
 
     def end(self) -> str:
         """The cursor behind the newest line."""
@@ -113,11 +113,7 @@ class Source:
             yield from (row["key"] for page in pages for row in page["usage"])
 
     def ask(self, call: Call) -> dict[str, Any]:
-        answer = self._client._driver.run(self._client._calls._cluster.ask(call))
-        if answer.problem == "unknown-path" or (answer.status == 400 and "?reader=" in call.target):
-            # The next node may have been upgraded.
-            raise Unavailable("a node does not know the journal's readers: upgrade all nodes")
-        return answer.checked()
+        return self._client._driver.run(self._client._calls._cluster.ask(call)).checked()
 
     def _all_rules(self) -> list[dict[str, Any]]:
         return list(self.ask(Call("GET", target("rules"), ("rules",), is_large=True))["rules"])
