@@ -215,12 +215,23 @@ class Calls:
         return refund_of((yield from self._cluster.ask(call, timeout)))
 
     def take_slot(
-        self, rule: str, key: str, *, client: str | None = None, wait: float = 0, timeout: float | None = None
+        self,
+        rule: str,
+        key: str,
+        *,
+        client: str | None = None,
+        wait: float = 0,
+        timeout: float | None = None,
+        fail_fast: bool = False,
     ) -> Steps[Lease]:
-        """Takes one of a key's slots, for a `with` block. `client` names the party whose share of the slots it is."""
+        """Takes one of a key's slots, for a `with` block. `client` names the party whose share of the slots it is.
+
+        With `fail_fast`, neither this call nor the end of the block waits in a known outage, as for `acquire`.
+        """
         body = present(rule=rule, key=checked_key(key), client=client)
-        call = Call("POST", target("slots"), ("leaseMs",), body, wait=wait)
-        return Lease(self._cluster, (yield from self._cluster.ask(call, timeout)))
+        fails_fast = checked_flag("fail_fast", fail_fast)
+        call = Call("POST", target("slots"), ("leaseMs",), body, wait=wait, fails_fast=fails_fast)
+        return Lease(self._cluster, (yield from self._cluster.ask(call, timeout)), fails_fast=fails_fast)
 
     def key_state(
         self, rule: str, key: str, *, plan: str | None = None, timeout: float | None = None

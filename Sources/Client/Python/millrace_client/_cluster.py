@@ -3,7 +3,6 @@
 import itertools
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import cast
 
 from ._encoding import checked_seconds
@@ -11,6 +10,7 @@ from ._errors import ClusterFull, Overloaded, Unavailable
 from ._exchange import FULL, Answer, Call, Health, Lane, Node, patience_ms
 from ._http import reason_of
 from ._joining import BATCH, MAXIMUM_BYTES, Batch
+from ._outage import AnsweredRules, Outage, readiness
 from ._places import Bound
 from ._released import Released
 from ._steps import TIMEOUT_SLICES, Attempt, AwaitPlace, GiveBack, Outcome, Sleep, Spawn, Steps, TakePlace, chance, now
@@ -28,25 +28,13 @@ LONGEST_QUEUE_SECONDS = 120
 
 
 class DefaultTimeout(int):
-    """Tells a timeout that nobody has chosen from one that somebody has set to the same number."""
+    """A timeout that nobody has chosen. As a call's, it yields to one that somebody has chosen for the client."""
 
 
 DEFAULT_TIMEOUT = DefaultTimeout(10)
 _JOINED_PLACE, _OWN_PLACE = TakePlace(joins=True), TakePlace(joins=False)
-_DECIDED = (None, *FULL)
+_DECIDED = (None, "no-free-slot", *FULL)
 """Only an answer with one of these problems shows that a node decides. One that is cut off can still find faults."""
-
-
-@dataclass(slots=True)
-class Outage:
-    """The knowledge that no node decides."""
-
-    reasons: str
-    call: Call
-    """The latest call that has failed. The probe looks at its key, so one key cannot keep an outage going."""
-    asked_at: float
-    known_until: float
-    """The probe moves this on. So the knowledge expires if the probe is lost in a fork or with its event loop."""
 
 
 class Cluster:
@@ -65,12 +53,16 @@ class Cluster:
             self._fields += f"Authorization: Bearer {token}\r\n"
         self._decided_at = -math.inf
         self._outage: Outage | None = None
+        self._answered = AnsweredRules()
         self._delaying: dict[str, float] = {}
         """The rules that may let a call wait, each with the time at which that is forgotten."""
 
     def ask(self, call: Call, timeout: float | None = None, only: Node | None = None) -> Steps[Answer]:
         """Waits for a place, and keeps it through all attempts, so that repeats add no load."""
-        timeout = self.timeout if timeout is None else checked_seconds("timeout", timeout)
+        if timeout is None or (type(timeout) is DefaultTimeout and type(self.timeout) is not DefaultTimeout):
+            timeout = self.timeout
+        else:
+            checked_seconds("timeout", timeout)
         wait = 0 if call.wait is None else checked_seconds("wait", call.wait, may_be_zero=True)
         if wait > 0 or call.lane == Lane.RENEWAL:
             return (yield from self._repeat_alone(call, wait, timeout, only))
@@ -167,8 +159,10 @@ class Cluster:
                 if outcome is None or attempt.node is None:
                     return None
                 if isinstance(verdict := self._judge(call, attempt.node, outcome), Answer):
-                    if _shows_health(verdict, call):
-                        self._decided_at, self._outage = now(), None
+                    if verdict.body.get("isolated"):
+                        self._answered.note_answer(call)
+                    elif only is None and _shows_health(verdict, call):
+                        self._note_decision()
                     if verdict.problem in FULL:
                         raise ClusterFull(verdict.complaint, verdict.problem, call.idempotency_key)
                     return verdict
@@ -189,39 +183,62 @@ class Cluster:
         return outage if outage is not None and now() < outage.known_until else None
 
     def _fail_in_outage(self, call: Call) -> None:
-        if call.fails_fast and (outage := self._known_outage()):
-            outage.call, outage.asked_at = call, now()
+        if call.fails_fast and (outage := self._known_outage()) and not self._answered.cover(call):
+            outage.note_failure(call, now())
             raise Unavailable(f"the cluster is known to be unavailable ({outage.reasons})", call.idempotency_key)
 
+    def _note_decision(self) -> None:
+        self._decided_at, self._outage = now(), None
+        self._answered.names.clear()
+
     def _note_outage(self, call: Call, began: float, reasons: str) -> Steps[None]:
-        if call.fails_fast and self._decided_at < began and self._has_only_failed_nodes() and not self._known_outage():
-            self._outage = outage = Outage(reasons, call, now(), now() + PROBE_INTERVAL)
+        if not call.fails_fast:
+            return
+        self._answered.note_failure(call)
+        if outage := self._known_outage():
+            outage.note_failure(call, now())
+        elif self._decided_at < began and self._has_only_failed_nodes():
+            outage = Outage(reasons, self._end_of_next_probe())
+            outage.note_failure(call, now())
+            self._outage = outage
             yield Spawn(self._watch(outage))
 
     def _watch(self, outage: Outage) -> Steps[None]:
-        """Looks for the end of an outage. /readyz would miss a node that decides by the rule's `onIsolation`."""
+        """Looks for the end of an outage, and for the rules that a node answers in spite of it."""
         try:
             for node in itertools.cycle(self._nodes):
-                if self._outage is not outage or now() > outage.asked_at + OUTAGE_WATCH_SECONDS:
-                    break
-                outage.known_until = now() + self._attempt_timeout + 2 * PROBE_INTERVAL
-                if (yield from self._probe(node, outage.call.look())):
-                    break
+                looks = outage.looks(self._answered)
+                if not looks or now() > outage.asked_at + OUTAGE_WATCH_SECONDS:
+                    return
+                for look in looks:
+                    if self._outage is not outage:
+                        return
+                    outage.known_until = self._end_of_next_probe()
+                    if verdict := (yield from self._probe(node, look)):
+                        if _shows_health(verdict, look):
+                            return self._note_decision()
+                        self._answered.note_answer(look)
+                    elif node.health == Health.SILENT:
+                        break
                 yield Sleep(PROBE_INTERVAL / len(self._nodes))
         finally:
             outage.known_until = -math.inf
+
+    def _end_of_next_probe(self) -> float:
+        return now() + self._attempt_timeout + 2 * PROBE_INTERVAL
 
     def _start_probes(self) -> Steps[None]:
         """Asks in the background whether failed nodes are back, so that no call has to wait to find that out."""
         for node in self._nodes:
             if node.health != Health.GOOD and now() >= node.probe_at and len(self._nodes) > 1:
                 node.probe_at = now() + self._attempt_timeout + PROBE_INTERVAL
-                yield Spawn(self._probe(node, Call("GET", "/readyz", ("ready",))))
+                yield Spawn(self._probe(node, readiness()))
 
-    def _probe(self, node: Node, call: Call) -> Steps[bool]:
-        """Asks once, and returns whether the node has given a verdict."""
+    def _probe(self, node: Node, call: Call) -> Steps[Answer | None]:
+        """Asks once, and returns the node's verdict if it has given one."""
         outcome = yield from self._send_alone(self._prepare(call, [node], 0, self._attempt_timeout))
-        return outcome is not None and isinstance(self._judge(call, node, outcome), Answer)
+        verdict = None if outcome is None else self._judge(call, node, outcome)
+        return verdict if isinstance(verdict, Answer) else None
 
     def _prepare(self, call: Call, nodes: list[Node], wait: float, timeout: float, entry: str = "") -> Attempt:
         slices = 1 if call.lane == Lane.RENEWAL else TIMEOUT_SLICES
@@ -265,7 +282,7 @@ class Cluster:
 
 
 def _shows_health(verdict: Answer, call: Call) -> bool:
-    return verdict.problem in _DECIDED and not call.may_be_ignored
+    return verdict.problem in _DECIDED and not (call.may_be_ignored or verdict.body.get("isolated"))
 
 
 def _abandon(attempt: Attempt) -> None:

@@ -7,7 +7,7 @@ from json.encoder import encode_basestring_ascii as _quoted
 from typing import Any, Final, Literal
 from urllib.parse import unquote
 
-from ._encoding import idempotency_field, milliseconds, present, target
+from ._encoding import idempotency_field, milliseconds, target
 from ._errors import InvalidCall
 from ._http import REPLAYED_FIELD, Endpoint
 
@@ -77,7 +77,7 @@ class Call:
     """A healthy node may need longer for it than `attempt_timeout`."""
     lane: Literal["ordinary", "first", "renewal"] = Lane.ORDINARY
     fails_fast: bool = False
-    """It is not sent while the cluster is known to be unavailable. Its body has one permit, or a list of them."""
+    """It is not sent while the cluster is known to be unavailable."""
     attempt: str | None = None
     """Tells this invocation from others with the same idempotency key."""
     is_in_doubt: bool = False
@@ -135,12 +135,9 @@ class Call:
         """Whether a request of its own should go there. Any other node would pass the call on to the leader."""
         return node.leads and self.needs_log()
 
-    def look(self) -> "Call":
-        """A call that counts nothing, for the first permit of this call."""
-        body = self.body or {}
-        permit = (body.get("permits") or [body])[0]
-        subject = present(rule=permit.get("rule"), key=permit.get("key"), plan=permit.get("plan"))
-        return Call("POST", target("acquire"), ("allowed",), subject | {"cost": 0})
+    def permits(self) -> list[dict[str, Any]]:
+        """Empty unless it is a call for tokens."""
+        return self.body.get("permits", [self.body]) if self.body and self.target in _VERBS else []
 
 
 @dataclass(slots=True)

@@ -11,6 +11,7 @@ from typing import Any, Final, TypeAlias
 from ._admission import Admission, Request, admissions_of, counts, resolve
 from ._answers import Decision
 from ._calls import Permit, Priority
+from ._cluster import DefaultTimeout
 from ._encoding import checked_count, checked_flag
 from ._errors import ClusterFull, InvalidCall, Overloaded, Unavailable, log
 from ._labels import fitted
@@ -34,6 +35,8 @@ Outcome: TypeAlias = Admission | Rejection | None
 
 ADDRESS_PREFIX = "address:"
 WARNING_INTERVAL = 1.0
+FAIL_OPEN_TIMEOUT = DefaultTimeout(2)
+"""It outlasts a failover. A visitor who passes in any case should wait no longer."""
 
 
 class Gate:
@@ -131,7 +134,8 @@ class Gate:
         return decision
 
     async def _call(self, permits: list[Permit], **options: object) -> Decision:
-        options |= {"priority": self.priority, "timeout": self.timeout, "fail_fast": True}
+        timeout = FAIL_OPEN_TIMEOUT if self.timeout is None and self.fail_open else self.timeout
+        options |= {"priority": self.priority, "timeout": timeout, "fail_fast": True}
         if len(permits) > 1:
             answer = self.client.acquire_all(permits, **options)
         else:

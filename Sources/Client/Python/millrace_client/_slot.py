@@ -14,10 +14,11 @@ from ._steps import Sleep, Steps, now
 class Lease:
     """The state of a slot."""
 
-    def __init__(self, cluster: Cluster, answer: Answer) -> None:
+    def __init__(self, cluster: Cluster, answer: Answer, *, fails_fast: bool) -> None:
         self.decision: Decision = decision_of(answer)
         self.body = answer.body
         self._cluster = cluster
+        self._fails_fast = fails_fast
         self._ends = _end_of(answer) if self.decision else -math.inf
 
     @property
@@ -49,7 +50,8 @@ class Lease:
         """Gives the slot back, and returns whether it was still held. If no node answers, the lease just ends."""
         left, self._ends = self.seconds_left, -math.inf
         if left > 0:
-            call = Call("DELETE", target("slots", self.body["id"]), ("givenBack",), lane=Lane.FIRST)
+            path = target("slots", self.body["id"])
+            call = Call("DELETE", path, ("givenBack",), lane=Lane.FIRST, fails_fast=self._fails_fast)
             with suppress(MillraceError):
                 yield from self._cluster.ask(call, min(left, self._cluster.timeout))
         return left > 0

@@ -26,7 +26,8 @@ class WSGIMiddleware(Gate):
     `plan`, a function `permits` may return several `Permit`s, which are taken all or none.
 
     With `fail_open`, requests pass while the cluster is unavailable; otherwise they get 503. `wait`, `priority` and
-    `timeout` are those of `acquire`. The application finds the decision in `environ["millrace.decision"]`.
+    `timeout` are those of `acquire`, but with `fail_open` the default timeout is 2 seconds. The application finds the
+    decision in `environ["millrace.decision"]`.
 
     `count_if` gets the response's status, or 500 if the application fails before the first chunk of its body. If it
     returns False, the call is undone. That works under any rule with a quota.
