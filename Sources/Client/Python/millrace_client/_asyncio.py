@@ -19,7 +19,6 @@ from ._settings import BaseClient
 from ._signatures import describe, entry_of, result_of
 from ._slot import BaseSlot, Lease, lost
 from ._steps import Steps, T
-from ._undo import Runner
 
 P = ParamSpec("P")
 S = TypeVar("S")
@@ -160,6 +159,8 @@ class AsyncClient(BaseClient):
     under a meter is undone there. `aclose` waits for that. Its other calls may or may not count.
     """
 
+    _blocks = False
+
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
     reserve = _block(Calls.reserve, Driver.reserve, AsyncReservation)
@@ -182,9 +183,8 @@ class AsyncClient(BaseClient):
     journal = _call(Calls.journal)
     acknowledge_journal = _call(Calls.acknowledge_journal)
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> Runner:
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
         self._driver = Driver(tls, bound)
-        return Runner(self._driver.run, blocks=False)
 
     async def aclose(self) -> None:
         """Finishes what cancelled tasks have left, and then does what `Client.close` does."""

@@ -11,37 +11,38 @@ import ssl
 import sys
 import threading
 import weakref
-from collections import deque
-from collections.abc import Callable
+from collections import defaultdict
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from dataclasses import dataclass, field
-from functools import partial
-from typing import Any, Generic, Protocol, TypeAlias
+from typing import Protocol
 
 from ._blocking_driver import Driver
-from ._errors import ClusterFull, MillraceError, Overloaded, Unavailable, log
+from ._entries import Entry, Line, Stake, Task
+from ._errors import ClusterFull, Overloaded, Unavailable, log, warn_once
+from ._lockstep import in_lockstep
 from ._places import Bound
 from ._steps import Sleep, Steps, T, now
 
 MAXIMUM_ENTRIES = 10_000
+"""The undos of slow refusals have as much room again."""
 MAXIMUM_PRECAUTIONS = 1000
-"""A precaution is dropped if there are so many entries, so that it never takes the room of one that matters."""
 RELIEF_ENTRIES = 500
 """From so many entries on, new calls help the threads."""
 RELIEF_SECONDS = 1
 MAXIMUM_THREADS = 8
+ENTRIES_OF_A_THREAD = 128
+"""So many share its requests. All threads together then have as many calls in flight as a client's callers may."""
 IDLE_SECONDS = 5
 FULL_PAUSE_SECONDS = 1
+RETRIES_WHEN_FULL = 8
+"""So many entries try again after each pause."""
 TURN_SECONDS = 10
 """An entry is repeated for this long before the next one has its turn. The client's own timeout may be too short."""
 KEPT_SECONDS = 3600
 """The cluster takes no older call back."""
 CLOSING_SECONDS = 3
 """Closing gives up if no entry is confirmed for this long, and after ten times as long in any case."""
-
-Task: TypeAlias = Callable[[float], Steps[T]]
-"""Gets a timeout. It is called again if it raises `Unavailable`."""
+NAMES_IN_A_WARNING = 20
 
 
 class Unfinished(Protocol):
@@ -54,29 +55,19 @@ class Unfinished(Protocol):
         """The work will not go on."""
 
 
-@dataclass(eq=False, slots=True)
-class Entry:
-    name: str
-    task: Task[Any]
-    ends_at: float
-    result: Future[Any]
-    is_precaution: bool
-    """It probably changes no bill. So closing does not wait for it, and its failure is not reported."""
-    turn: threading.Lock = field(default_factory=threading.Lock)
-    """Whoever works on the entry holds this. It stays locked once there is a result."""
-
-
 class Crew:
     """The entries and the threads of one process, until the client is closed."""
 
     def __init__(self, tls: ssl.SSLContext | None) -> None:
-        self.entries: set[Entry] = set()
         self.closed = threading.Event()
         self.driver = Driver(tls, Bound(MAXIMUM_THREADS, nodes=1))
-        # gevent replaces this class, perhaps after the import of this module. The original would block all its tasks.
-        self._queue: queue.SimpleQueue[Entry] = queue.SimpleQueue()
-        self._no_room: deque[Entry] = deque()
+        self.entries: defaultdict[Stake, set[Entry]] = defaultdict(set)
+        self._waiting = Line()
+        self._no_room = Line()
         """Those that a full cluster has refused. They wait apart, since it still takes others, such as commits."""
+        # gevent replaces this class, perhaps after the import of this module. The original would block all its tasks.
+        self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
+        """Rings for each entry that joins a line."""
         self._is_pausing = False
         self._threads = 0
         self._confirmed_at = -math.inf
@@ -85,118 +76,113 @@ class Crew:
 
     def add(self, entry: Entry) -> None:
         with self._lock:
-            if len(self.entries) >= (MAXIMUM_PRECAUTIONS if entry.is_precaution else MAXIMUM_ENTRIES):
-                return self._fail(entry, Overloaded(f"{len(self.entries)} others are waiting for the cluster"))
-            self.entries.add(entry)
-            return self._enqueue(entry)
-
-    def attend(self, entry: Entry, timeout: float) -> Steps[None]:
-        """Lets a caller that waits for an entry try it once, if the threads are behind. Its client joins such calls."""
-        if len(self.entries) > MAXIMUM_THREADS and not entry.result.done() and entry.turn.acquire(blocking=False):
-            yield from self._try_once(entry, timeout)
+            alike = self.entries[entry.stake]
+            if len(alike) >= (MAXIMUM_PRECAUTIONS if entry.stake is Stake.PRECAUTION else MAXIMUM_ENTRIES):
+                return _fail(entry, Overloaded(f"{len(alike)} others are waiting for the cluster"))
+            alike.add(entry)
+            return self._enqueue(entry, self._waiting)
 
     @property
     def is_behind(self) -> bool:
-        """Whether entries pile up although the cluster answers."""
-        return len(self.entries) >= RELIEF_ENTRIES and now() - self._confirmed_at < RELIEF_SECONDS
+        """Whether entries that matter pile up although the cluster answers."""
+        return len(self.entries[Stake.BILL]) >= RELIEF_ENTRIES and now() - self._confirmed_at < RELIEF_SECONDS
 
     def relieve(self) -> Steps[None]:
         """Lets a new call try the oldest entry first. So calls cannot add entries faster than these are done."""
-        try:
-            while not (entry := self._queue.get_nowait()).turn.acquire(blocking=False):
-                pass
-        except queue.Empty:
-            return
-        yield from self._try_once(entry, RELIEF_SECONDS)
-
-    def _try_once(self, entry: Entry, timeout: float) -> Steps[None]:
-        """The caller holds the entry's turn."""
-        try:
-            with suppress(MillraceError):  # A thread repeats it, and reports what is wrong.
-                entry.result.set_result((yield from entry.task(timeout)))
-                self._confirmed_at = now()
-        finally:
-            if entry.result.done():
-                self.entries.discard(entry)
-            else:
-                entry.turn.release()
-                self._enqueue(entry)
-
-    def _enqueue(self, entry: Entry) -> None:
-        with self._lock:
-            self._queue.put(entry)
-            if self._threads < min(len(self.entries), MAXIMUM_THREADS) and not sys.is_finalizing():
-                with suppress(RuntimeError):  # A program that is exiting gets no more threads.
-                    threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
-                    self._threads += 1
-
-    def _owed(self) -> list[Entry]:
-        return [entry for entry in list(self.entries) if not entry.is_precaution]
+        for entry in self._waiting.take(1):
+            yield from self._turn(entry, RELIEF_SECONDS)
 
     def is_worth_waiting_for(self, since: float) -> bool:
         """Whether a closing that has begun at this time should go on."""
-        return now() < self._deadline(since) and bool(self._owed())
-
-    def _deadline(self, since: float) -> float:
-        return min(since + 10 * CLOSING_SECONDS, max(since, self._confirmed_at) + CLOSING_SECONDS)
+        return now() < self._deadline(since) and bool(self.entries[Stake.BILL] or self.entries[Stake.REFUSAL])
 
     def drain(self, since: float) -> Steps[None]:
         while self.is_worth_waiting_for(since):
             with self._lock:
                 has_no_thread = self._threads == 0
-            if has_no_thread:
-                with suppress(queue.Empty):
-                    self._try(self._queue.get_nowait(), max(0.01, self._deadline(since) - now()))
-                    continue
-            yield Sleep(0.01)
+            if has_no_thread and (self._waiting or self._no_room):
+                self._serve(max(0.01, self._deadline(since) - now()))
+            else:
+                yield Sleep(0.01)
 
     def close(self) -> None:
-        names = [entry.name for entry in self._owed()]  # Once it is closed, the threads drop them.
+        # Once it is closed, the threads drop them.
+        names = sorted(entry.name for entry in list(self.entries[Stake.BILL]))
+        if refusals := len(self.entries[Stake.REFUSAL]):
+            log.warning("the client ends, and no node has confirmed the undos of %d slow refusals", refusals)
         self.closed.set()
         self.driver.close()
-        if names:
+        for first in range(0, len(names), NAMES_IN_A_WARNING):
             message = "the client ends, and no node has confirmed %d calls, so the bill may differ: %s"
-            log.warning(message, len(names), "; ".join(names))
+            part = names[first : first + NAMES_IN_A_WARNING]
+            log.warning(message, len(part), "; ".join(part))
+
+    def _deadline(self, since: float) -> float:
+        return min(since + 10 * CLOSING_SECONDS, max(since, self._confirmed_at) + CLOSING_SECONDS)
+
+    def _enqueue(self, entry: Entry, line: Line) -> None:
+        with self._lock:
+            line.add(entry)
+            self._bell.put(None)
+            wanted = min(sum(len(self.entries[stake]) for stake in Stake), MAXIMUM_THREADS)
+            if self._threads < wanted and not sys.is_finalizing():
+                with suppress(RuntimeError):  # A program that is exiting gets no more threads.
+                    threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
+                    self._threads += 1
 
     def _work(self) -> None:
         while True:
             try:
-                self._try(self._queue.get(timeout=IDLE_SECONDS), TURN_SECONDS)
+                self._bell.get(timeout=IDLE_SECONDS)
             except queue.Empty:
                 with self._lock:
-                    if self._queue.empty():
+                    if self._bell.empty():
                         self._threads -= 1
                         if self._threads == 0:
                             self.driver.close()
                         return
+            else:
+                self._serve(TURN_SECONDS)
 
-    def _try(self, entry: Entry, timeout: float) -> None:
-        if not entry.turn.acquire(blocking=False):
-            return None
+    def _serve(self, timeout: float) -> None:
+        """Gives a turn to the next entries."""
+        if turns := [self._turn(entry, timeout) for entry in self._waiting.take(ENTRIES_OF_A_THREAD)]:
+            try:
+                self.driver.run(in_lockstep(turns), self.closed)
+            except CancelledError:
+                pass
+            except Exception as error:  # The entries are in their line again, and need this thread.
+                warn_once(f"undos and commits in the background have met {error!r}, and are repeated")
+                self.closed.wait(FULL_PAUSE_SECONDS)
+        if self._no_room and not self._waiting:
+            self._await_room(timeout)
+
+    def _turn(self, entry: Entry, timeout: float) -> Steps[None]:
+        """Unless the entry ends, it joins a line again, also if these steps are interrupted."""
+        line = self._waiting
         try:
             if self.closed.is_set():
-                raise CancelledError
-            entry.result.set_result(self.driver.run(entry.task(timeout), self.closed))
-            self._confirmed_at = now()
-        except CancelledError:
-            entry.result.set_exception(Unavailable("the client was closed before a node had answered"))
-        except SystemExit:  # A signal's handler has interrupted `drain`.
-            entry.turn.release()
-            self._queue.put(entry)
-            raise
+                return entry.result.set_exception(Unavailable("the client was closed before a node had answered"))
+            entry.result.set_result((yield from entry.task(timeout)))
+            if entry.stake is not Stake.PRECAUTION:  # Even a node that is cut off confirms those.
+                self._confirmed_at = now()
         except Exception as error:
-            if isinstance(error, Unavailable) and now() < entry.ends_at:
-                entry.turn.release()
-                return self._set_aside(entry, timeout) if isinstance(error, ClusterFull) else self._queue.put(entry)
-            self._fail(entry, error)
-        self._bring_back(1)  # There may be room again.
-        return self.entries.discard(entry)
+            if not isinstance(error, Unavailable) or now() >= entry.ends_at:
+                _fail(entry, error)
+            elif isinstance(error, ClusterFull):
+                line = self._no_room
+        finally:
+            if entry.result.done():
+                self._bring_back(2)  # There may be room again, so their number doubles while they pass.
+                self.entries[entry.stake].discard(entry)
+            else:
+                self._enqueue(entry, line)
+        return None
 
-    def _set_aside(self, entry: Entry, timeout: float) -> None:
-        """Unlike an outage, the refusal comes at once. So one thread pauses for all, if no other entry needs it."""
+    def _await_room(self, timeout: float) -> None:
+        """Unlike an outage, the refusal of a full cluster comes at once. So one thread pauses for all."""
         with self._lock:
-            self._no_room.append(entry)
-            if self._is_pausing or not self._queue.empty():
+            if self._is_pausing:
                 return
             self._is_pausing = True
         try:
@@ -204,26 +190,19 @@ class Crew:
         finally:
             with self._lock:
                 self._is_pausing = False
-                self._bring_back(MAXIMUM_THREADS)
+                self._bring_back(RETRIES_WHEN_FULL)
 
     def _bring_back(self, most: int) -> None:
-        with self._lock:
-            for _ in range(min(most, len(self._no_room))):
-                self._queue.put(self._no_room.popleft())
-
-    def _fail(self, entry: Entry, error: Exception) -> None:
-        if not entry.is_precaution:
-            log.warning("%s has failed, so the bill may differ: %s", entry.name, error)
-        entry.result.set_exception(error)
+        for entry in self._no_room.take(most):
+            self._enqueue(entry, self._waiting)
 
 
-@dataclass(frozen=True, slots=True)
-class Ticket(Generic[T]):
-    """An entry, for a caller that waits for it."""
-
-    result: Future[T]
-    attend: Callable[[float], Steps[None]]
-    """See `Crew.attend`."""
+def _fail(entry: Entry, error: Exception) -> None:
+    if entry.stake is Stake.BILL:
+        log.warning("%s has failed, so the bill may differ: %s", entry.name, error)
+    elif entry.stake is Stake.REFUSAL:
+        warn_once(f"undos of slow refusals end with {type(error).__name__}, so a proxy's late copies may be billed")
+    entry.result.set_exception(error)
 
 
 class Backlog:
@@ -233,15 +212,15 @@ class Backlog:
         self._tls = tls
         self._crews: dict[int, Crew] = {}
 
-    def add(self, name: str, task: Task[T], *, is_precaution: bool = False) -> Ticket[T]:
+    def add(self, name: str, task: Task[T], stake: Stake = Stake.BILL) -> Future[T]:
         """Never blocks. `name` is for the log, so it omits the customer's key, which may be a secret."""
         result: Future[T] = Future()
         result.set_running_or_notify_cancel()  # Now a caller that stops waiting cannot cancel it.
         if (crew := self._crews.get(process := os.getpid())) is None:
             crew = self._crews.setdefault(process, Crew(self._tls))
             _crews[crew] = process
-        crew.add(entry := Entry(name, task, now() + KEPT_SECONDS, result, is_precaution))
-        return Ticket(result, partial(crew.attend, entry))
+        crew.add(Entry(name, task, now() + KEPT_SECONDS, result, stake))
+        return result
 
     def crew_that_is_behind(self) -> Crew | None:
         crew = self._crews.get(os.getpid()) if self._crews else None

@@ -16,7 +16,6 @@ from ._settings import BaseClient
 from ._signatures import describe, entry_of, result_of
 from ._slot import BaseSlot, Lease, lost
 from ._steps import Steps, T
-from ._undo import Runner
 
 P = ParamSpec("P")
 S = TypeVar("S")
@@ -115,6 +114,8 @@ class Client(BaseClient):
     `InvalidCall` if the call is wrong. A refusal is a `Decision` that is not `allowed`.
     """
 
+    _blocks = True
+
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
     reserve = _block(Calls.reserve, Reservation)
@@ -137,9 +138,8 @@ class Client(BaseClient):
     journal = _call(Calls.journal)
     acknowledge_journal = _call(Calls.acknowledge_journal)
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> Runner:
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
         self._driver = Driver(tls, bound)
-        return Runner(self._driver.run, blocks=True)
 
     def close(self) -> None:
         """Commits the progress of open streams, waits up to 3 seconds for that and for pending undos, and disconnects.

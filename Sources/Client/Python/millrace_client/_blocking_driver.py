@@ -51,7 +51,8 @@ class Driver:
                     case Sleep(seconds):
                         time.sleep(seconds)
                     case Spawn(background):
-                        self.spawn(background, self._state().closed)
+                        with suppress(RuntimeError):  # A program that is exiting gets no more threads.
+                            self.spawn(background, self._state().closed)
         except StopIteration as end:
             return cast(T, end.value)
         finally:

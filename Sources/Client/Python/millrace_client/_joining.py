@@ -90,9 +90,10 @@ class Waiter(Protocol):
 class Joiner:
     """The attempts that wait for a request, and the requests in flight. Threads need a lock around it."""
 
-    def __init__(self, share: int) -> None:
+    def __init__(self, share: int, requests: int = MAXIMUM_REQUESTS) -> None:
         self.waiting: dict[Attempt, Waiter] = {}
         self._batches: list[Batch] = []
+        self._requests = requests
         self._largest = min(share, MAXIMUM_CALLS)
         self._shortest_timeout = math.inf
 
@@ -103,16 +104,16 @@ class Joiner:
 
     def delay(self) -> float:
         """The seconds after which the next request may leave, even if no other has ended."""
-        if len(self._batches) < MAXIMUM_REQUESTS:
+        if len(self._batches) < self._requests:
             return 0
-        return max(0, self._batches[-MAXIMUM_REQUESTS].sent_at + longest_wait(self._shortest_timeout) - now())
+        return max(0, self._batches[-self._requests].sent_at + longest_wait(self._shortest_timeout) - now())
 
     def take(self) -> tuple[Batch, list[Waiter]] | None:
         """The request that may leave now. The caller must `end` it."""
         if not self.waiting or self.delay() > 0:
             return None
         count = len(self.waiting)
-        room = min(self._largest, count if self._batches or count < SHARED_FROM else math.ceil(count / 2))
+        room = min(self._largest, count if self._batches or count < SHARED_FROM else math.ceil(count / self._requests))
         attempts: list[Attempt] = []
         node, waiters, size = None, [], 0
         for attempt, waiter in self.waiting.copy().items():

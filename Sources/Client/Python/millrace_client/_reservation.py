@@ -8,9 +8,10 @@ from functools import partial
 from typing import Any, Literal, TypeAlias
 
 from ._answers import Decision, Refused, Settlement, reason_for
-from ._backlog import Backlog, Task
+from ._backlog import Backlog
 from ._booking import Booking, Ended, above, listed
 from ._encoding import checked_count
+from ._entries import Task
 from ._errors import InvalidCall, MillraceError, Unavailable, log
 from ._progress import Progress
 from ._steps import Steps, T, now

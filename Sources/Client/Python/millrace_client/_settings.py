@@ -3,6 +3,7 @@
 import os
 import ssl
 from collections.abc import Sequence
+from typing import ClassVar
 
 from ._backlog import Backlog
 from ._calls import Calls
@@ -13,11 +14,13 @@ from ._exchange import Node
 from ._http import Endpoint
 from ._places import DEFAULT_BOUND, Bound
 from ._releaser import Releaser
-from ._undo import Means, Runner
+from ._undo import Means
 
 
 class BaseClient:
     """The settings that the blocking and the async client share."""
+
+    _blocks: ClassVar[bool]
 
     def __init__(
         self,
@@ -68,8 +71,9 @@ class BaseClient:
         cluster = Cluster([Node(member) for member in members], token, *times, bound)
         self._backlog = Backlog(tls)
         self._releaser = Releaser(cluster, tls)
-        self._calls = Calls(Means(cluster, self._backlog, self._releaser, self._open(tls, bound)), exactly_once)
+        self._calls = Calls(Means(cluster, self._backlog, self._releaser, self._blocks), exactly_once)
+        self._open(tls, bound)
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> Runner:
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
         """Makes the driver."""
         raise NotImplementedError

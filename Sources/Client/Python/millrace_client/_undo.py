@@ -3,14 +3,15 @@
 import asyncio
 import concurrent.futures
 import os
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from ._backlog import Backlog, Ticket
+from ._backlog import Backlog
 from ._cluster import Cluster
 from ._encoding import is_shown_id, target
+from ._entries import Stake
 from ._errors import InvalidCall
 from ._exchange import Answer, Call, Lane
 from ._releaser import Receipt, Releaser
@@ -34,40 +35,26 @@ class Undo:
         return self
 
 
-@dataclass(frozen=True, slots=True)
-class Runner:
-    """How a client performs steps for its caller."""
-
-    run: Callable[[Steps[None]], Any]
-    blocks: bool
-    """Otherwise the result of `run` must be awaited."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class StartedUndo(Undo):
-    _ticket: Ticket[Undo]
-    _runner: Runner
+    _result: concurrent.futures.Future[Undo]
     _timeout: float
 
     def waited(self) -> Undo:
-        deadline = now() + self._timeout
-        self._runner.run(self._ticket.attend(self._timeout))
-        concurrent.futures.wait([self._ticket.result], max(0, deadline - now()))
+        concurrent.futures.wait([self._result], self._timeout)
         return self._so_far()
 
     async def _awaited(self) -> Undo:
-        deadline = now() + self._timeout
-        await self._runner.run(self._ticket.attend(self._timeout))
-        if not self._ticket.result.done():
-            arrival = asyncio.wrap_future(self._ticket.result)
+        if not self._result.done():
+            arrival = asyncio.wrap_future(self._result)
             try:
-                await asyncio.wait([arrival], timeout=max(0, deadline - now()))
+                await asyncio.wait([arrival], timeout=self._timeout)
             finally:
                 arrival.cancel()
         return self._so_far()
 
     def _so_far(self) -> Undo:
-        return self._ticket.result.result() if self._ticket.result.done() else Undo(outcome="pending")
+        return self._result.result() if self._result.done() else Undo(outcome="pending")
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +64,8 @@ class Means:
     cluster: Cluster
     backlog: Backlog
     releaser: Releaser
-    runner: Runner
+    blocks: bool
+    """Otherwise the application awaits the client's results."""
     slow_refusals: SlowRefusals = field(default_factory=SlowRefusals)
 
 
@@ -114,12 +102,12 @@ class Invocation:
             stands = answer.status == 200 and not (answer.body.get("isolated") and "id" in answer.body)
             if "remembered" in answer.body and call.automatic_id and answer.is_the_only_one(call, now()):
                 self._receipt = self._means.releaser.receipt(call.automatic_id)
-            if not (stands or call.is_in_doubt or self._is_guarded):
-                call.is_in_doubt = self._means.slow_refusals.needs_undo(answer)
+            if not (stands or call.is_in_doubt or self._is_guarded) and self._means.slow_refusals.needs_undo(answer):
+                self._discard(Stake.REFUSAL)
             return answer
         finally:
             if call.is_in_doubt and not stands:
-                self.discard()
+                self._discard(Stake.PRECAUTION if self._is_guarded else Stake.BILL)
 
     def finish(self, *other_ids: str) -> None:
         """The call needs no further request. Unless it is undone, its id and these are released when it is dropped."""
@@ -133,19 +121,13 @@ class Invocation:
         )
         return Invocation(self._means, call)
 
-    def discard(self) -> None:
-        """Undoes a call that the application does not know to have counted."""
-        self._means.backlog.add(self._name, self._take_back_if_valid, is_precaution=self._is_guarded)
-
     def undo(self, *, may_block: bool = True) -> Undo:
         self.is_withdrawn = True
         self._keep_ids()
         means = self._means
-        ticket = means.backlog.add(self._name, self.take_back)
-        # As a plain number, the timeout also bounds the wait for a place.
-        timeout = float(means.cluster.timeout)
-        started = StartedUndo(outcome="pending", _ticket=ticket, _runner=means.runner, _timeout=timeout)
-        return started.waited() if means.runner.blocks and may_block else started
+        result = means.backlog.add(self._name, self.take_back)
+        started = StartedUndo(outcome="pending", _result=result, _timeout=means.cluster.timeout)
+        return started.waited() if means.blocks and may_block else started
 
     def take_back(self, timeout: float | None) -> Steps[Undo]:
         self._keep_ids()
@@ -158,6 +140,10 @@ class Invocation:
     @property
     def _name(self) -> str:
         return f"the undo of the call {self._call.idempotency_key or self._call.automatic_id!r}"
+
+    def _discard(self, stake: Stake) -> None:
+        """Undoes a call that the application does not know to have counted."""
+        self._means.backlog.add(self._name, self._take_back_if_valid, stake)
 
     def _keep_ids(self) -> None:
         if receipt := self._receipt:
