@@ -110,8 +110,8 @@ export interface ClientOptions {
   /** The cluster's own certificate authority: the content of its PEM file. With it, all nodes are called over TLS. */
   ca?: string | Uint8Array | undefined;
   /**
-   * Makes each `acquire` count once or be undone under guards too, and on nodes before 0.6.0. Such a call needs the
-   * cluster's log. Meters need no setting, and `false` does not change them.
+   * Makes each `acquire` count once or be undone under guards too. Such a call needs the cluster's log.
+   * Meters need no setting, and `false` does not change them.
    */
   exactlyOnce?: boolean | undefined;
   /** How long a call is repeated, beyond its `waitMs`. The default is 10,000. */

@@ -195,7 +195,7 @@ export class Booking {
 
   /**
    * If the node refuses the labels, the tokens are committed without them. Another holder of the idempotency key may
-   * have reserved with other labels, and a node of 0.5.0 takes none.
+   * have reserved with other labels.
    * @type {(held: number[], options: Sending) => Promise<Answer>}
    */
   async #sendCommit(held, options) {

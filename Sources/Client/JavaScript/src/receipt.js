@@ -134,8 +134,8 @@ export function undoable(decision, receipt, hasCounted) {
     throw new InvalidCall(
       decision.isolated
         ? "a node that was cut off has admitted this call, so it cannot be undone"
-        : "the cluster does not remember this call, since its rule is no meter or the nodes are older than 0.6.0; to " +
-            "undo such a call, set 'exactlyOnce' or 'idempotencyKey'",
+        : "the cluster does not remember this call, since its rule is no meter; to undo such a call, set " +
+            "'exactlyOnce' or 'idempotencyKey'",
     );
   }
   return /** @type {any} */ (

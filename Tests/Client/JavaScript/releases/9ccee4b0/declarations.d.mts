@@ -25,15 +25,16 @@ export class Client {
   keyState(rule: string, key: string, options?: CallOptions & PlanOption): Promise<KeyState>;
   setKey(rule: string, key: string, change: KeyChange, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
   setKeys(rule: string, changes: Readonly<Record<string, KeyChange>>, options?: ChangeOptions): Promise<number>;
+  change(changes: readonly Change[], options?: ChangeOptions): Promise<number>;
   grant(rule: string, key: string, tokens: number, options?: GrantOptions): Promise<KeyState | null>;
   reset(rule: string, key: string, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
   deleteKey(rule: string, key: string, options?: ChangeOptions): Promise<void>;
-  keys(rule: string, options?: KeysOptions): AsyncGenerator<KeyState & { key: string }, void>;
+  keys(rule: string, options?: KeysOptions): AsyncGenerator<KeyState, void>;
   usage(rule: string, options?: UsageOptions): AsyncGenerator<Usage, void>;
   keyUsage(rule: string, key: string, options?: KeyUsageOptions): AsyncGenerator<Usage, void>;
   notices(options?: NoticeOptions): AsyncGenerator<Notice, void>;
   journal(options?: JournalOptions): Promise<JournalPage>;
-  acknowledgeJournal(cursor: string, options?: CallOptions): Promise<number>;
+  acknowledgeJournal(cursor: string, options?: ReaderOptions): Promise<number>;
   close(options?: Pick<CallOptions, "timeoutMs">): Promise<number>;
 }
 export interface ClientOptions {
@@ -63,6 +64,9 @@ export interface FailFastOption {
 }
 export type Labels = Readonly<Record<string, string>>;
 export interface LabelsOption {
+  labels?: Labels | undefined;
+}
+export interface CommitOptions extends CallOptions {
   labels?: Labels | undefined;
 }
 export interface ChargeOptions extends ChangeOptions, DetailsOption, LabelsOption {}
@@ -104,6 +108,7 @@ export interface KeysOptions extends ListOptions {
 export interface KeyUsageOptions extends CallOptions {
   since?: string | Date | undefined;
   per?: string | undefined;
+  partial?: boolean | undefined;
 }
 export interface UsageOptions extends ListOptions, KeyUsageOptions {
   window?: "current" | "previous" | undefined;
@@ -113,7 +118,10 @@ export interface NoticeOptions extends CallOptions {
   after?: string | undefined;
   follow?: boolean | undefined;
 }
-export interface JournalOptions extends CallOptions {
+export interface ReaderOptions extends CallOptions {
+  reader?: string | undefined;
+}
+export interface JournalOptions extends ReaderOptions {
   after?: string | undefined;
   waitMs?: number | undefined;
   pageSize?: number | undefined;
@@ -161,10 +169,10 @@ export interface Reservation {
   readonly decision: Decision;
   readonly ended?: "cancelled" | "committed" | "expired" | undefined;
   progress(used: number | readonly number[]): void;
-  commit(): Promise<Settlement>;
+  commit(actual?: undefined, options?: CommitOptions): Promise<Settlement>;
   commit<Actual extends number | readonly number[]>(
     actual: Actual,
-    options?: CallOptions,
+    options?: CommitOptions,
   ): Promise<Actual extends number ? Settlement : Settlement[]>;
   cancel(options?: CallOptions): Promise<void>;
 }
@@ -200,16 +208,23 @@ export interface KeyChange {
   plan?: string | null;
   until?: string | Date | null;
   then?: string | null;
-  thenNewWindow?: boolean;
+  thenNewWindow?: boolean | undefined;
   newWindow?: boolean;
   blockFor?: string | null;
   startDay?: number | null;
+  startMonth?: number | null;
   timeZone?: string | null;
   quota?: string | readonly string[] | null;
+  cap?: number | null;
   used?: number | Readonly<Record<string, number>>;
   credits?: number;
 }
+export type Change = { rule: string; key: string } & (
+  | (KeyChange & { erase?: false | undefined })
+  | ({ erase: true } & { [Field in keyof KeyChange]?: never })
+);
 export interface KeyState {
+  key: string;
   plan: string | null;
   planStored: boolean;
   until?: string;
@@ -220,9 +235,20 @@ export interface KeyState {
   limits: Limit[];
   credits?: number;
   startDay?: number;
+  startMonth?: number;
   timeZone?: string;
   quota?: string[];
+  overage?: number;
+  cap?: number;
+  keptTerms?: ("quota" | "cap")[];
   visitorKey?: string;
+  recentRefusals?: PastRefusal[];
+}
+export interface PastRefusal {
+  at: string;
+  refusedBy: "rate" | "quota" | "block" | "room";
+  per?: string;
+  cost: number;
 }
 export interface Limit {
   kind: "rate" | "quota";
@@ -238,6 +264,8 @@ export interface Limit {
   fromCredits?: number;
   sliding?: boolean;
   usedPercent?: number;
+  overage?: number;
+  overageLimit?: number;
 }
 export interface Usage {
   key: string;
@@ -247,6 +275,7 @@ export interface Usage {
   end: string;
   used: number;
   fromCredits: number;
+  overage: number;
   limit: number | null;
   final: boolean;
 }
@@ -277,10 +306,12 @@ export interface JournalLine {
   labels?: Labels;
   by?: string;
   window?: string;
+  plan?: string | null;
   tokens?: number;
   usedAfter?: number;
   credits?: number;
   creditsAfter?: number;
+  terms?: Record<string, unknown>;
   reason?: string;
   erased?: boolean;
 }
@@ -290,6 +321,10 @@ export class Unavailable extends MillraceError {
   readonly idempotencyKey: string | undefined;
 }
 export class Overloaded extends Unavailable {}
+export class ClusterFull extends Unavailable {
+  constructor(message: string, code: "journal-full" | "ids-full", idempotencyKey?: string);
+  readonly code: "journal-full" | "ids-full";
+}
 export class InvalidCall extends MillraceError {
   constructor(message: string, code?: string, reason?: "settled" | "expired");
   readonly code: string;
@@ -310,22 +345,30 @@ export function rateLimit<Request = any>(
   client: Acquirer,
   options: RateLimitOptions<Request>,
 ): (request: Request, response: ServerResponse, next: (error?: unknown) => void) => Promise<void>;
+export const EXEMPT: Exempt;
+export type Exempt = symbol & { readonly brand: "EXEMPT" };
 export interface Acquirer {
   acquire(rule: string, key: string, options?: AcquireOptions): Promise<Decision>;
+  acquireAll?(permits: readonly Permit[], options?: AcquireAllOptions): Promise<Decision>;
 }
-export interface RateLimitOptions<Request>
-  extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs">,
-    AddressOptions {
-  rule: string;
-  key?: FromRequest<Request, string | null | undefined>;
+export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs"> {
+  rule?: string;
+  key?: FromRequest<Request, RequestKey | Exempt>;
+  permits?: FromRequest<Request, readonly RequestPermit[] | Exempt>;
+  proxies?: number | undefined;
   cost?: number | FromRequest<Request, number> | undefined;
   plan?: string | FromRequest<Request, string | null | undefined> | undefined;
-  labels?: Labels | FromRequest<Request, Labels | undefined> | undefined;
+  labels?: Labels | FromRequest<Request, RequestLabels | undefined> | undefined;
   countIf?: ((status: number) => boolean | Promise<boolean>) | undefined;
   failOpen?: boolean | undefined;
   onUnavailable?: ((error: Unavailable, request: Request) => unknown) | undefined;
 }
 export type FromRequest<Request, Value> = (request: Request) => Value | Promise<Value>;
+export type RequestKey = string | null | undefined;
+export interface RequestPermit extends Omit<Permit, "key"> {
+  key: RequestKey;
+}
+export type RequestLabels = Readonly<Record<string, string | null | undefined>>;
 export function rateLimitFetch<Incoming extends Request = Request, Context = unknown>(
   client: Acquirer,
   options: FetchLimitOptions<Incoming, Context>,
@@ -335,17 +378,19 @@ export function rateLimitFetch<Incoming extends Request = Request, Context = unk
   context?: Context,
 ) => Promise<Response>;
 export interface FetchLimitOptions<Request, Context>
-  extends Omit<RateLimitOptions<Request>, "key" | "cost" | "plan" | "labels"> {
-  key?: FromFetch<Request, Context, string | null | undefined>;
+  extends Omit<RateLimitOptions<Request>, "key" | "permits" | "cost" | "plan" | "labels"> {
+  address?: ((request: Request, context: Context) => string | undefined) | undefined;
+  key?: FromFetch<Request, Context, RequestKey | Exempt>;
+  permits?: FromFetch<Request, Context, readonly RequestPermit[] | Exempt>;
   cost?: number | FromFetch<Request, Context, number> | undefined;
   plan?: string | FromFetch<Request, Context, string | null | undefined> | undefined;
-  labels?: Labels | FromFetch<Request, Context, Labels | undefined> | undefined;
+  labels?: Labels | FromFetch<Request, Context, RequestLabels | undefined> | undefined;
 }
 export type FromFetch<Request, Context, Value> = (request: Request, context: Context) => Value | Promise<Value>;
-export function addressKey(request: AddressedRequest, options: { proxies: number }): string;
+export function addressKey(request: AddressedRequest, options: AddressOptions): string;
 export function addressKey(address: string): string;
 export interface AddressOptions {
-  proxies?: number | undefined;
+  proxies: number;
 }
 export interface AddressedRequest {
   readonly headers: object;
