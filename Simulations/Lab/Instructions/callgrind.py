@@ -4,8 +4,8 @@ import os
 import re
 from pathlib import Path
 
-# A node refuses variables that are meant for the tests. Swift would give its hash tables a new seed in each run.
-ENVIRONMENT: dict[str, str] = {"PATH": os.environ["PATH"], "SWIFT_DETERMINISTIC_HASHING": "1"}
+# Swift would give its hash tables a new seed in each run.
+ENVIRONMENT: dict[str, str] = {**os.environ, "SWIFT_DETERMINISTIC_HASHING": "1"}
 
 
 class CountError(Exception):

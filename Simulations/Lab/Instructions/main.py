@@ -26,7 +26,7 @@ def counts(loads: list[str], programs: Path, folder: Path) -> Iterator[tuple[str
         if load not in callers.LOADS:
             yield load, runtimes.count(load, programs, folder)
     if of_front_ends := [load for load in loads if load in callers.LOADS]:
-        with node.running(programs / "millrace", callers.RULES, folder) as running:
+        with node.running(programs / "millrace-counted-node", callers.RULES, folder) as running:
             for load in of_front_ends:
                 yield load, front_ends.count(callers.LOADS[load], running)
 

@@ -67,9 +67,7 @@ class Node:
 def running(program: Path, rules: str, folder: Path) -> Iterator[Node]:
     ports = Ports.free()
     (folder / "rules.yaml").write_text(rules)
-    peer, resp, http, grpc = (f"127.0.0.1:{port}" for port in astuple(ports))
-    serve = [str(program), "serve", "--node", "1", "--cluster", f"1={peer}", "--resp", resp, "--http", http]
-    serve += ["--grpc", grpc, "--data", str(folder / "data"), "--rules", str(folder / "rules.yaml")]
+    serve = [str(word) for word in (program, folder / "data", folder / "rules.yaml", *astuple(ports))]
     by_thread = callgrind.command(folder / "profile", "--separate-threads=yes", "--fair-sched=yes")
     with (
         (folder / "log").open("wb") as log,

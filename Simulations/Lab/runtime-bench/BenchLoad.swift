@@ -1,7 +1,10 @@
+import MillraceBasics
 import MillraceLimiterCore
 
-/// The calls of a run. They are those of `millrace bench increx`.
+/// The calls of a run. They are those of `millrace bench increx` and `millrace bench same-work`.
 enum BenchLoad: String, CaseIterable {
+    /// A rule with only a rate, which the owners count.
+    case rate
     /// A rule with a rate and a quota.
     case both
     /// The same, each call with an idempotency key.
@@ -18,8 +21,15 @@ enum BenchLoad: String, CaseIterable {
     case customers
     /// With ids, each call for a user and its team.
     case teams
+    /// Like `journal`, but paid with credits. No precedent admits such a call, so each node judges it in full.
+    case credits
+    /// Like `credits`, but the calls count as overage.
+    case overage
+    /// Like `journal`, but each call is a reservation, which is committed later. The two count as one call.
+    case reservations
 
     private static let second: Int64 = 1_000_000_000
+    private static let openReservations: UInt64 = 1_200
     private static let name: [UInt8] = Array("bench".utf8)
     /// With a call's number, it is as long as a UUID.
     private static let idPrefix: [UInt8] = Array("123e4567-e89b-12d3-a456-4266".utf8)
@@ -27,28 +37,35 @@ enum BenchLoad: String, CaseIterable {
     private static let window: CallerWindow = try! CallerWindow(
         tokens: 1_000_000, end: .after(900 * second), options: .isBounded)
 
+    var hasJournal: Bool { self == .journal || self == .credits || self == .overage || self == .reservations }
+
     func rule() throws -> Rule {
+        let perMinute: Limit = try Limit(tokens: 100, per: 60 * BenchLoad.second, burst: 100)
+        if self == .rate { return try Rule(name: "bench", limit: perMinute) }
         let rule = try Rule(name: "bench", limit: Limit(tokens: 10, per: BenchLoad.second, burst: 1_000))
-        let quotas: [Quota] = [try Quota(tokens: 10_000, per: .calendar(.month))]
+        let included: Int64 = self == .credits || self == .overage ? 0 : 10_000
+        let quotas: [Quota] = [try Quota(tokens: included, per: .calendar(.month))]
         if self == .customers {
             return try rule.with(quotas: quotas, plans: [Plan(name: "pro", quotas: quotas)])
                 .keeping(Bookkeeping(usageBy: .day, notifyAt: [80, 100]))
         }
-        if self == .journal {
-            return try rule.with(quotas: quotas).keeping(Bookkeeping().journaling(.calendar(.month)))
+        if hasJournal {
+            let overage: Int64? = self == .overage ? 10_000 : nil
+            return try rule.with(quotas: quotas, overage: overage).keeping(Bookkeeping().journaling(.calendar(.month)))
         }
         guard self == .plans else { return try rule.with(quotas: quotas) }
-        return try rule.with(plans: [
-            Plan(name: "pro", limit: Limit(tokens: 100, per: 60 * BenchLoad.second, burst: 100))
-        ])
+        return try rule.with(plans: [Plan(name: "pro", limit: perMinute)])
     }
 
     /// What is stored for these keys before their first calls.
     func signUp(_ keys: [[UInt8]]) -> [KeyRequest] {
-        guard self == .customers else { return [] }
+        guard self == .customers || self == .credits else { return [] }
         return stride(from: 0, to: keys.count, by: 1_000).map { start in
-            let items: [KeyRequest.Item] = keys[start...].prefix(1_000).flatMap {
-                [KeyRequest.Item(key: $0, action: .plan("pro")), KeyRequest.Item(key: $0, action: .startDay(5))]
+            let items: [KeyRequest.Item] = keys[start...].prefix(1_000).flatMap { (key: [UInt8]) -> [KeyRequest.Item] in
+                if self == .credits { return [KeyRequest.Item(key: key, action: .setCredits(10_000))] }
+                return [
+                    KeyRequest.Item(key: key, action: .plan("pro")), KeyRequest.Item(key: key, action: .startDay(5)),
+                ]
             }
             return KeyRequest(rule: "bench", items: items)
         }
@@ -66,12 +83,25 @@ enum BenchLoad: String, CaseIterable {
             let ofTeam: RequestedBucket = directory.bucket(rule: BenchLoad.name.span.bytes, key: team.span.bytes)!
             call = Call(taking: [.init(bucket: bucket, key: key, cost: 1), .init(bucket: ofTeam, key: team, cost: 1)])
         }
-        guard self != .both, self != .increx, self != .plans else { return call }
+        if self == .reservations {
+            let permit = JointCall.Permit(bucket: bucket, key: key, cost: 2)
+            call = Call(reserving: [permit], id: BenchLoad.reservation(number), life: 60 * BenchLoad.second)
+        }
+        guard self != .rate, self != .both, self != .increx, self != .plans else { return call }
         call = call.idempotent(by: withUnsafeBytes(of: number) { IdempotencyKey($0.bytes) })
-        guard self == .attempts || self == .journal else { return call }
+        guard self == .attempts || hasJournal else { return call }
         call = call.attempted(as: Attempt(random: number + 1))
-        guard self == .journal else { return call }
+        guard hasJournal else { return call }
         return call.noted(
             try! CallNote(id: BenchLoad.idPrefix + withUnsafeBytes(of: number, Array.init), labels: BenchLoad.labels))
     }
+
+    /// The commit that goes with the call of this number: that of an earlier reservation, which has its answer by now.
+    func commit(beside number: UInt64) -> Call? {
+        guard self == .reservations, number >= BenchLoad.openReservations else { return nil }
+        return Call(ending: BenchLoad.reservation(number - BenchLoad.openReservations), actual: Int64(1))
+    }
+
+    /// The id of the reservation that the call with this number makes.
+    private static func reservation(_ number: UInt64) -> UInt64 { SplitMix64.mix(number) | 1 }
 }

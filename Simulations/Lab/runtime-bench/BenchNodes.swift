@@ -24,6 +24,8 @@ final class BenchNodes {
     private let nodes: [Node]
     private var now = ClockTime(ns: 0)
     private var nextTick = ClockTime(ns: 0)
+    /// The calls that were made.
+    private(set) var calls: Int = 0
     /// The calls that were answered, and how many of them have passed.
     private(set) var answers: (all: Int, allowed: Int) = (0, 0)
 
@@ -63,6 +65,7 @@ final class BenchNodes {
     /// Makes a call at one of the nodes, as the Redis port does. The runtime gets it with the next ``wait(_:)``.
     func call(at index: Int, _ make: (RuleDirectory) -> Call) {
         let node: Node = nodes[index % nodes.count]
+        calls += 1
         switch node.runtime.store.submit(make(node.directory!), drift: node.directory!.drift, now: now) {
         case .answered(let answer): count(answer.decision)
         case .pending(var request):
