@@ -35,6 +35,17 @@ extension SystemTests {
             #expect(Binary.text(of: texts.file("output")).ranges(of: "failed: a server has ended").count == 2)
         }
 
+        @Test func aReferenceOfSeveralRowsHasOneLine() throws {
+            let options = "--rows both http --driven spread --depths 1 --seconds 0.1 --warm-up 0 --rounds 1"
+            let result = try Binary.run(
+                program: Binary.path(), ["bench", "increx"] + options.components(separatedBy: " "), within: 240)
+            try #require(result.code == 0, "\(result.errors)")
+            let lines: [ResultLine] = ResultLine.all(in: result.output)
+            #expect(
+                lines.map { $0.labels[2] } == ["Redis", "Millrace, spread", "Millrace, spread"], "\(result.output)")
+            #expect(lines.allSatisfy { $0.hasLatencies }, "\(result.output)")
+        }
+
         /// The processes that have this temporary folder, and `text` in their arguments.
         private func processes(with text: String, in temporary: TemporaryFolder) throws -> [pid_t] {
             try FileManager.default.contentsOfDirectory(atPath: "/proc").compactMap { pid_t($0) }.filter {

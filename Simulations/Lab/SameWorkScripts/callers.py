@@ -1,7 +1,8 @@
 """The load of `millrace bench same-work` in one asyncio process.
 
 A script's arguments are the seconds, the calls at once, the beginning of the customers' names, their number, and then
-its own. It prints all admitted calls, the calls a second, and its processor time for one call in microseconds.
+its own. It prints all admitted calls, the calls a second, its processor time for one call in microseconds, and the
+median and the p99 of the latency in milliseconds.
 """
 
 import asyncio
@@ -17,17 +18,23 @@ OWN_ARGUMENTS: list[str] = sys.argv[5:]
 Call = Callable[[str], Awaitable[None]]
 
 
-async def keep_calling(call: Call, names: list[str], seconds: float) -> int:
+async def keep_calling(call: Call, names: list[str], seconds: float) -> list[float]:
+    """Returns the seconds that each call has taken."""
     end = time.monotonic() + seconds
+    times: list[float] = []
 
-    async def caller() -> int:
-        calls = 0
-        while calls == 0 or time.monotonic() < end:
+    async def caller() -> None:
+        sent = time.monotonic()
+        while True:
             await call(names[int(random.random() * len(names))])
-            calls += 1
-        return calls
+            answered = time.monotonic()
+            times.append(answered - sent)
+            if answered >= end:
+                return
+            sent = answered
 
-    return sum(await asyncio.gather(*(caller() for _ in range(AT_ONCE))))
+    await asyncio.gather(*(caller() for _ in range(AT_ONCE)))
+    return times
 
 
 async def measure(call: Call) -> None:
@@ -35,5 +42,8 @@ async def measure(call: Call) -> None:
     # Calls of other customers open the connections.
     lead_in = await keep_calling(call, [f"{PREFIX}-lead-{number}" for number in range(1000)], min(SECONDS / 2, 1))
     start, used = time.monotonic(), time.process_time()
-    calls = await keep_calling(call, names, SECONDS)
-    print(lead_in + calls, calls / (time.monotonic() - start), (time.process_time() - used) * 1e6 / calls)
+    times = await keep_calling(call, names, SECONDS)
+    calls = len(times)
+    speed, cost = calls / (time.monotonic() - start), (time.process_time() - used) * 1e6 / calls
+    times.sort()
+    print(len(lead_in) + calls, speed, cost, times[calls // 2] * 1e3, times[calls * 99 // 100] * 1e3)

@@ -30,11 +30,15 @@ struct AcquireLoad: Sendable {
     }
 
     private func request(_ number: UInt64) -> [UInt8] {
-        let body: String = #"{"rule":"\#(rule)","key":"\#(prefix)\#(SplitMix64.mix(number) % UInt64(keys))"}"#
+        let key: String = "\(prefix)\(SplitMix64.mix(number) % UInt64(keys))"
+        return AcquireLoad.request(rule: rule, key: key, id: "123e4567-e89b-12d3-a456-\(100_000_000_000 + number)")
+    }
+
+    static func request(rule: String, key: String, id: String) -> [UInt8] {
+        let body: String = #"{"rule":"\#(rule)","key":"\#(key)"}"#
         let text: String = """
             POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
-            Idempotency-Key: 123e4567-e89b-12d3-a456-\(100_000_000_000 + number)\r\n\
-            Content-Length: \(body.utf8.count)\r\n\r\n\(body)
+            Idempotency-Key: \(id)\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)
             """
         return Array(text.utf8)
     }

@@ -57,7 +57,8 @@ extension Bench.Customers {
         let servers: [Process] = (1...3).compactMap { nodes.processes[$0] }
         let empty: [Double] = try servers.map { try $0.memory().now }
         var load = Contender(
-            "Millrace", servers: servers, ports: (1...3).map(nodes.respPort), command: IncrexLoad.both.throttle)
+            "Millrace", load: IncrexLoad.both.title, servers: servers, ports: (1...3).map(nodes.respPort),
+            command: IncrexLoad.both.throttle)
         var (customers, firstCost): (Int, Double?) = (0, nil)
         for level in millions.map({ Int(($0 * 1e6).rounded()) }) {
             Bench.progress.advance("up to \(level) customers")

@@ -11,8 +11,9 @@ extension Bench {
             abstract: "CL.THROTTLE, INCREX and MR.ACQUIRE against INCREX in Redis 8.8 with two replicas.",
             discussion: """
                 Each load gets three new nodes as processes, and a new Redis with two replicas and append-only files. \
-                Three redis-benchmark processes with 16 connections each drive them in turn. Beside each figure is its \
-                ratio to Redis's. The processor time is that of all three servers for one request.
+                Three redis-benchmark processes with 16 connections each drive them in turn, and three more callers \
+                measure the latency, up to a pipeline's last reply. The ratio is to Redis's speed in the same round. \
+                The processor time is that of all three servers for one request.
                 """)
 
         /// The nodes that get the load.
@@ -21,7 +22,7 @@ extension Bench {
 
             var title: String {
                 switch self {
-                case .one: "one node"
+                case .one: "at one address"
                 case .leader: "at the leader"
                 case .spread: "spread"
                 }
@@ -93,24 +94,23 @@ extension Bench {
             try await withExitCodes {
                 let folder: URL = try RedisPeer.folder(of: redis)
                 var faults: [String] = []
-                for row in rows {
-                    for (driven, depth) in driven.flatMap({ driven in depths.map { (driven, $0) } })
-                    where depth == 1 || row.hasPipelines {
-                        let title: String = "\(row.title), \(driven.title), \(depth) deep"
-                        let measured: [Contender] = try await BenchProcesses.with { processes in
-                            var contenders: [Contender] = try await start(row, driven, redis: folder, in: processes)
-                            await measure(&contenders, keys: row.keys, depth: depth, redis: folder, title: title)
-                            return contenders
-                        }
-                        say(Increx.table(title, measured))
-                        guard let allocations else { continue }
-                        for contender in measured
-                        where contender.failure != nil || median(contender.samples.map(\.allocations)) > allocations {
-                            let fault: String = contender.failure ?? "more than \(allocations) allocations a request"
-                            faults.append("\(contender.name) (\(title)): \(fault)")
+                var table = ResultTable(headings: ["load", "depth", "system"])
+                for depth in depths {
+                    for row in rows where depth == 1 || row.hasPipelines {
+                        for nodes in driven {
+                            let measured: [Contender] = try await race(row, nodes, depth: depth, redis: folder)
+                            for contender in measured {
+                                let labels: [String] = [contender.load, "\(depth)", contender.name]
+                                let line: String = "\(row.title), \(depth) deep, \(contender.name)"
+                                say("  \(line): \(Bench.Increx.outcome(of: contender))")
+                                if let fault = allocationFault(of: contender) { faults.append("\(line): \(fault)") }
+                                guard contender.failure == nil else { continue }
+                                table.add(contender.rounds, as: labels, beside: measured[0].rounds)
+                            }
                         }
                     }
                 }
+                say("\n" + table.text)
                 guard faults.isEmpty else { throw StartFailure(.failed, faults.joined(separator: "; ")) }
             }
         }
@@ -118,6 +118,15 @@ extension Bench {
 }
 
 extension Bench.Increx {
+    private func race(_ row: IncrexLoad, _ driven: Driven, depth: Int, redis: URL) async throws -> [Contender] {
+        let title: String = "\(row.title), \(driven.title), \(depth) deep"
+        return try await BenchProcesses.with { (processes: BenchProcesses) async throws -> [Contender] in
+            var contenders: [Contender] = try await start(row, driven, redis: redis, in: processes)
+            await measure(&contenders, keys: row.keys, depth: depth, redis: redis, title: title)
+            return contenders
+        }
+    }
+
     /// Starts the servers. The first contender is the one to compare with.
     private func start(_ row: IncrexLoad, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws
         -> [Contender]
@@ -131,26 +140,27 @@ extension Bench.Increx {
             let leader: Int = try await nodes.settled().leader ?? 1
             let ports: [Int] = driven.nodes(leader: leader).map(row == .http ? nodes.httpPort : nodes.respPort)
             return Contender(
-                name, servers: Array(nodes.processes.values), ports: ports, command: row.throttle, counter: counter)
+                "\(name), \(driven.title)", load: row.title, servers: Array(nodes.processes.values), ports: ports,
+                command: row.throttle, counter: counter)
         }
-        let ours: Contender = try await cluster(row.throttle[0], of: millrace)
+        let ours: Contender = try await cluster("Millrace", of: millrace)
+        func atOurs(_ name: String, _ command: [String]) -> Contender {
+            Contender(
+                "Millrace with \(name), \(driven.title)", load: row.title, servers: ours.servers, ports: ours.ports,
+                command: command, counter: counter)
+        }
         if let baseline { return [try await cluster("baseline", of: URL(filePath: baseline)), ours] }
         if row == .counters {
             // The fixed window of the library `limits`.
             let script: [String] = ["EVALSHA", "628bd136a573a06b346879695681af12ccef300f", "1", "60", "1"]
-            return [("INCREX", row.increx), ("INCR", ["INCR"]), ("a known script", script)].map {
-                Contender($0, servers: ours.servers, ports: ours.ports, command: $1, counter: counter)
-            }
+            return [atOurs("`INCREX`", row.increx), atOurs("`INCR`", ["INCR"]), atOurs("a known script", script)]
         }
         let durability: RedisPeer.Durability = lone ? .none : row.isSynced ? .always : .everySecond
         let peer: RedisPeer = try await RedisPeer.start(from: redis, durability, in: owner)
-        let contenders: [Contender] = [
-            Contender(
-                "Redis, INCREX", servers: peer.processes, ports: ours.ports.map { _ in peer.port }, command: row.increx),
-            ours,
-            Contender("INCREX", servers: ours.servers, ports: ours.ports, command: row.increx, counter: counter),
-        ]
-        return row == .hot || row == .slow ? contenders : contenders.dropLast()
+        let theirs = Contender(
+            "Redis", load: row.reference.title, servers: peer.processes, ports: ours.ports.map { _ in peer.port },
+            command: row.increx)
+        return row == .hot ? [theirs, ours, atOurs("`INCREX`", row.increx)] : [theirs, ours]
     }
 
     private func measure(_ contenders: inout [Contender], keys: Int, depth: Int, redis: URL, title: String) async {
@@ -169,22 +179,19 @@ extension Bench.Increx {
         }
     }
 
-    /// A line for each contender: the medians of its figures, and of their ratios to the first one's in the same round.
-    private static func table(_ title: String, _ contenders: [Contender]) -> String {
-        let lines: [String] = contenders.map { contender in
-            let name: String = "    " + contender.name.padding(toLength: 16, withPad: " ", startingAt: 0)
-            if let failure = contender.failure { return "\(name)failed: \(failure)" }
-            func column(_ format: String, _ figure: (Contender.Sample) -> Double) -> String {
-                let ratios: [Double] = zip(contender.samples, contenders[0].samples).map { figure($0) / figure($1) }
-                return String(format: format + " %5.2fx", median(contender.samples.map(figure)), median(ratios))
-            }
-            let p99: String = contender.samples.contains { $0.p99.isNaN } ? "" : column("    p99 %6.2f ms") { $0.p99 }
-            return name + column("%7.1fk/s") { $0.perSecond / 1e3 }
-                + column("    processor %6.1f us") { $0.processorTime }
-                + p99
-                + (contender.counter == nil
-                    ? "" : String(format: "    allocations %5.2f", median(contender.samples.map(\.allocations))))
-        }
-        return (["  " + title] + lines).joined(separator: "\n")
+    /// The speeds of its rounds and its allocations, or why it has failed.
+    private static func outcome(of contender: Contender) -> String {
+        if let failure = contender.failure { return "failed: \(failure)" }
+        let speeds: String = ResultTable.speeds(of: contender.rounds)
+        guard contender.counter != nil else { return speeds }
+        return speeds + String(format: "    allocations %.2f", median(contender.samples.map { $0.allocations }))
+    }
+
+    /// Why a contender fails the check of `--allocations`; nil if it passes, or if nothing is checked.
+    private func allocationFault(of contender: Contender) -> String? {
+        guard let allocations else { return nil }
+        if let failure = contender.failure { return failure }
+        let counted: Double = median(contender.samples.map { $0.allocations })
+        return counted > allocations ? "more than \(allocations) allocations a request" : nil
     }
 }

@@ -3,7 +3,7 @@ import Foundation
 
 /// The loads of `millrace bench increx`, each with our command and with Redis's.
 enum IncrexLoad: String, CaseIterable, ExpressibleByArgument {
-    case hot, quiet, small, slow, counters, increx, quota, both, ids, http, plans, busy, flood
+    case hot, quiet, small, counters, slow, increx, quota, both, ids, http, plans, busy, flood
 
     static var legend: String { allCases.map { "\($0): \($0.title)" }.joined(separator: "; ") }
 
@@ -49,6 +49,9 @@ enum IncrexLoad: String, CaseIterable, ExpressibleByArgument {
     }
 
     var keys: Int { shape.keys }
+
+    /// The first of the loads for which Redis gets the same command and settings as for this one.
+    var reference: IncrexLoad { IncrexLoad.allCases.first { $0.shape == shape && $0.isSynced == isSynced } ?? self }
 
     /// Whether its callers can pipeline. HTTP clients do not.
     var hasPipelines: Bool { self != .http }

@@ -11,9 +11,11 @@ extension Bench {
             abstract: "Billed calls against the same work in Redis 8.8 and in PostgreSQL.",
             discussion: """
                 A billed call is a rate, a monthly quota, an idempotency key and a journal line, on two of three disks \
-                before its answer. Each row gets new servers, and 100,000 customers that have not called before. The \
-                run fails if a system's usage or journal differs from the calls that it has admitted. Run it in a \
-                checkout, with what .ci/tools installs: PATH=$PWD/.build-tools/bin:$PATH.
+                before its answer. Each load gets 100,000 customers that have not called before. Redis waits for its \
+                disks in three ways, of which the fastest counts. The ratio is to Millrace's speed with plain calls, \
+                and the processor time is that of the callers. The run fails if a system's usage or journal differs \
+                from the calls that it has admitted. Run it in a checkout, with what .ci/tools installs: \
+                PATH=$PWD/.build-tools/bin:$PATH.
                 """)
 
         @Option(parsing: .upToNextOption, help: "The ways of calling, with spaces between them. \(CallingWay.legend).")
@@ -35,16 +37,26 @@ extension Bench {
         func run() async throws {
             try await withExitCodes {
                 try tools.check(for: rows)
-                for row in rows {
-                    Bench.progress.advance("\(row.title), starting the servers")
-                    try await BenchProcesses.with { processes in
-                        var race = Race(title: row.title, entrants: try await row.entrants(with: tools, in: processes))
-                        defer { for system in race.systems { system.stop() } }
-                        try race.run(rounds: rounds, seconds: seconds)
-                        say(race.table)
-                        say(try race.audit())
-                    }
+                var table = ResultTable(headings: ["the callers", "system"])
+                for base in CallingWay.allCases {
+                    let chosen: [CallingWay] = CallingWay.allCases.filter { $0.base == base && rows.contains($0) }
+                    guard !chosen.isEmpty else { continue }
+                    let race: Race = try await measure(chosen, base: base)
+                    race.report(to: &table)
                 }
+                say("\n" + table.text)
+            }
+        }
+
+        private func measure(_ chosen: [CallingWay], base: CallingWay) async throws -> Race {
+            Bench.progress.advance("\(base.title), starting the servers")
+            return try await BenchProcesses.with { (processes: BenchProcesses) async throws -> Race in
+                var race: Race = try await Lineup(tools: tools, owner: processes).race(of: chosen, base: base)
+                defer { for system in race.systems { system.stop() } }
+                try race.run(rounds: rounds, seconds: seconds)
+                say(race.speeds)
+                say(try race.audit())
+                return race
             }
         }
     }

@@ -19,24 +19,28 @@ struct CallerLoad: Sendable {
     func run(seconds: Double, connect: @escaping @Sendable (Int) throws -> any Caller) throws -> Entrant.Round {
         let (start, startTicks): (ContinuousClock.Instant, Int) = (.now, Int(clock()))
         let end: ContinuousClock.Instant = start + .seconds(seconds)
-        let counts: [Int] = try inParallel(callers) { number in
+        let times: [Duration] = try inParallel(callers) { (number: Int) throws -> [Duration] in
             let caller: any Caller = try connect(number)
-            var calls: Int = 0
+            var times: [Duration] = []
             repeat {
+                let sent: ContinuousClock.Instant = .now
                 try caller.call()
-                calls += depth
+                times.append(sent.duration(to: .now))
             } while ContinuousClock.now < end
-            return [calls]
+            return times
         }
-        return Entrant.Round(calls: counts.reduce(0, +), since: start, ticks: startTicks)
+        return Entrant.Round(times: times, depth: depth, since: start, ticks: startTicks)
     }
 }
 
 extension Entrant.Round {
-    /// Calls that this process has made since `start`, when `clock()` was at `ticks`. A tick is a microsecond.
-    init(calls: Int, since start: ContinuousClock.Instant, ticks: Int) {
-        self.init(
-            calls: calls, perSecond: Double(calls) / (start.duration(to: .now) / .seconds(1)),
-            callerTime: Double(Int(clock()) - ticks) / Double(calls))
+    /// Requests with `depth` calls each, which this process has made since `start`, when `clock()` was at `ticks`. A
+    /// tick is a microsecond.
+    init(times: [Duration], depth: Int, since start: ContinuousClock.Instant, ticks: Int) {
+        let calls: Int = times.count * depth
+        let perSecond: Double = Double(calls) / (start.duration(to: .now) / .seconds(1))
+        let processorTime: Double = Double(Int(clock()) - ticks) / Double(calls)
+        let figures = ResultTable.Round(perSecond: perSecond, latency: Latency(of: times), processorTime: processorTime)
+        self.init(calls: calls, figures: figures)
     }
 }

@@ -14,8 +14,12 @@ struct CallerScript {
         let common: [String] = ["\(seconds)", "\(load.callers)", customers, "\(CallerLoad.customers)"]
         let output: String = try CallerScript.env.output(command + common + arguments, against: servers)
         let words: [Substring] = output.split(separator: "\n").last?.split(separator: " ") ?? []
-        guard words.count == 3, let calls = Int(words[0]), let perSecond = Double(words[1]), let time = Double(words[2])
-        else { throw StartFailure(.failed, "\(command.last ?? "") has failed: \(output.suffix(2_000))") }
-        return Entrant.Round(calls: calls, perSecond: perSecond, callerTime: time)
+        let numbers: [Double] = words.compactMap { Double($0) }
+        guard words.count == 5, numbers.count == 5, let calls = Int(words[0]) else {
+            throw StartFailure(.failed, "\(command.last ?? "") has failed: \(output.suffix(2_000))")
+        }
+        let figures = ResultTable.Round(
+            perSecond: numbers[1], latency: Latency(median: numbers[3], p99: numbers[4]), processorTime: numbers[2])
+        return Entrant.Round(calls: calls, figures: figures)
     }
 }

@@ -24,26 +24,29 @@ struct EmbeddedCallers: Sendable {
         defer { running.cancel() }
         try await client.waitUntilReady()
         let (start, startTicks): (ContinuousClock.Instant, Int) = (.now, Int(clock()))
-        let calls: Int = try await withThrowingTaskGroup(of: Int.self) { group in
+        let times: [Duration] = try await withThrowingTaskGroup(of: [Duration].self) { group in
             for _ in 0..<load.callers {
                 group.addTask { try await keepCalling(client, until: start + .seconds(seconds)) }
             }
-            return try await group.reduce(0, +)
+            var all: [Duration] = []
+            for try await own in group { all += own }
+            return all
         }
-        return Entrant.Round(calls: calls, since: start, ticks: startTicks)
+        return Entrant.Round(times: times, depth: 1, since: start, ticks: startTicks)
     }
 
-    private func keepCalling(_ client: MillraceClient, until end: ContinuousClock.Instant) async throws -> Int {
+    private func keepCalling(_ client: MillraceClient, until end: ContinuousClock.Instant) async throws -> [Duration] {
         let (caller, count): (String, Int) = (UUID().uuidString, CallerLoad.customers)
-        var calls: Int = 0
+        var times: [Duration] = []
         repeat {
             let key: String = customers + String(Int.random(in: count..<2 * count)).dropFirst()
-            let decision = try await client.tryAcquire("billed", key: key, idempotencyKey: "\(caller)-\(calls)")
+            let sent: ContinuousClock.Instant = .now
+            let decision = try await client.tryAcquire("billed", key: key, idempotencyKey: "\(caller)-\(times.count)")
             guard decision.isAllowed else {
                 throw StartFailure(.failed, "Millrace has not admitted a call: \(decision)")
             }
-            calls += 1
+            times.append(sent.duration(to: .now))
         } while ContinuousClock.now < end
-        return calls
+        return times
     }
 }

@@ -22,7 +22,8 @@ final class MillraceBiller: Biller {
 
     static func start(_ program: URL, in owner: BenchProcesses) async throws -> MillraceBiller {
         let file: URL = owner.folder.appending(path: "rules.yaml")
-        try rules.write(to: file, atomically: false, encoding: .utf8)
+        // The nodes of another cluster may be reading it.
+        try rules.write(to: file, atomically: true, encoding: .utf8)
         let nodes = try NodeProcesses(program, in: owner, options: ["--rules", file.path], servesClients: true)
         try await nodes.settled()
         return MillraceBiller(program, nodes: nodes)
@@ -32,7 +33,7 @@ final class MillraceBiller: Biller {
     private var servers: [Process] { Array(nodes.processes.values) }
 
     /// The native load. Single calls go to the leader, as the peers' go to their primary, and batches to all nodes.
-    func entrant(_ name: String, _ work: MillraceCaller.Work, customers: String, _ load: CallerLoad) -> Entrant {
+    func entrant(work: MillraceCaller.Work, customers: String, _ load: CallerLoad) -> Entrant {
         Entrant(name: name, system: self, tokens: work.tokens) { [self] seconds in
             let targets: [Int] = load.depth > 1 ? ports : [nodes.httpPort(of: nodes.status(of: 1)?.leader ?? 1)]
             let round: Entrant.Round = try load.run(seconds: seconds) {
@@ -45,7 +46,7 @@ final class MillraceBiller: Biller {
     }
 
     /// One of the clients, which knows all nodes.
-    func entrant(_ name: String, _ script: CallerScript, customers: String, _ load: CallerLoad) -> Entrant {
+    func entrant(script: CallerScript, customers: String, _ load: CallerLoad) -> Entrant {
         Entrant(name: name, system: self) { [self] seconds in
             let addresses: String = ports.map { "127.0.0.1:\($0)" }.joined(separator: ",")
             let round: Entrant.Round = try script.run(
@@ -56,7 +57,7 @@ final class MillraceBiller: Biller {
     }
 
     /// The Swift client, in this process.
-    func embedded(_ name: String, customers: String, _ load: CallerLoad) -> Entrant {
+    func embedded(customers: String, _ load: CallerLoad) -> Entrant {
         let callers = EmbeddedCallers(
             addresses: nodes.clientPorts.map { "127.0.0.1:\($0)" }, customers: customers, load: load)
         return Entrant(name: name, system: self) { [self] seconds in

@@ -20,18 +20,23 @@ final class PostgresBiller: Biller {
     func entrant(_ load: CallerLoad) -> Entrant {
         Entrant(name: name, system: self) { [self] seconds in
             try PostgresBiller.script(for: load).write(to: file, atomically: false, encoding: .utf8)
+            let logs: URL = try Leftovers.folder()
+            defer { try? FileManager.default.removeItem(at: logs) }
             let output: String = try peer.client(
                 "pgbench",
                 [
                     "-n", "-M", "prepared", "-c", "\(load.callers)", "-T", "\(Int(seconds.rounded(.up)))", "-f",
-                    file.path,
+                    file.path, "--log", "--log-prefix=\(logs.path)/log",
                 ]
             )
             guard !output.contains("error"),
                 let count = output.firstMatch(of: #/actually processed: (\d+)/#).flatMap({ Int($0.1) }),
                 let perSecond = output.firstMatch(of: #/tps = ([\d.]+)/#).flatMap({ Double($0.1) })
             else { throw StartFailure(.failed, "pgbench has failed: \(output.suffix(2_000))") }
-            return Entrant.Round(calls: count * load.depth, perSecond: perSecond * Double(load.depth), callerTime: nil)
+            let latency: Latency = try PostgresBiller.latency(loggedIn: logs)
+            let figures = ResultTable.Round(
+                perSecond: perSecond * Double(load.depth), latency: latency, processorTime: nil)
+            return Entrant.Round(calls: count * load.depth, figures: figures)
         }
     }
 
@@ -52,6 +57,19 @@ final class PostgresBiller: Biller {
     }
 
     func stop() { peer.stop() }
+
+    /// `pgbench` logs a line for each statement. The third word is its time in microseconds.
+    private static func latency(loggedIn folder: URL) throws -> Latency {
+        var times: [Duration] = []
+        for name in try FileManager.default.contentsOfDirectory(atPath: folder.path) {
+            let text: String = try String(contentsOf: folder.appending(path: name), encoding: .utf8)
+            for line in text.split(separator: "\n") {
+                let words: [Substring] = line.split(separator: " ")
+                if words.count > 2, let time = Int(words[2]) { times.append(Duration.microseconds(time)) }
+            }
+        }
+        return Latency(of: times)
+    }
 
     /// A batch is one statement. Each caller has its own share of the customers, since batches would else deadlock.
     private static func script(for load: CallerLoad) -> String {

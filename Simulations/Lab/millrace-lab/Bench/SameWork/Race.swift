@@ -2,51 +2,74 @@ import Foundation
 import MillraceServer
 import MillraceTerminalOutput
 
-/// The interleaved rounds of one row, and the check of each system's books after them.
+/// The interleaved rounds of some entrants, and the check of each system's books after them.
 struct Race {
-    private let title: String
-    private let entrants: [Entrant]
-    /// The rounds of each entrant.
-    private var results: [[Entrant.Round]]
+    private struct Lane {
+        let row: CallingWay
+        let entrant: Entrant
+        var rounds: [Entrant.Round] = []
 
-    init(title: String, entrants: [Entrant]) {
-        (self.title, self.entrants, results) = (title, entrants, entrants.map { _ in [] })
+        var labels: [String] { [row.title, entrant.name] }
+        var figures: [ResultTable.Round] { rounds.map { $0.figures } }
+        var speed: Double { median(figures.map { $0.perSecond }) }
+    }
+
+    private let title: String
+    /// The first is the reference of the others.
+    private var lanes: [Lane] = []
+
+    init(title: String) { self.title = title }
+
+    mutating func enter(_ entrants: [Entrant], in row: CallingWay) {
+        for entrant in entrants { lanes.append(Lane(row: row, entrant: entrant)) }
     }
 
     /// Each system once.
     var systems: [any Biller] {
-        entrants.reduce(into: []) { found, entrant in
-            if !found.contains(where: { $0 === entrant.system }) { found.append(entrant.system) }
+        var found: [any Biller] = []
+        for lane in lanes where !found.contains(where: { $0 === lane.entrant.system }) {
+            found.append(lane.entrant.system)
         }
+        return found
     }
 
     mutating func run(rounds: Int, seconds: Double) throws {
         for system in systems { try system.makeEarlyCalls() }
         for round in 0..<rounds {
             Bench.tell(title, round: round, of: rounds)
-            for (i, entrant) in entrants.enumerated() {
-                do { results[i].append(try entrant.run(seconds)) } catch let error as POSIXError {
+            for i in lanes.indices {
+                let entrant: Entrant = lanes[i].entrant
+                do { lanes[i].rounds.append(try entrant.run(seconds)) } catch let error as POSIXError {
                     throw StartFailure(.failed, "\(entrant.name) has not answered (\(title)): \(error)")
                 }
             }
         }
     }
 
-    /// A line for each entrant: its medians, and the median of the first entrant's ratios to it in the same round.
-    var table: String {
-        let lines: [String] = entrants.indices.map { i in
-            let speeds: [Double] = results[i].map(\.perSecond)
-            let times: [Double] = results[i].compactMap(\.callerTime)
-            let ratios: [Double] = zip(results[0], speeds).map { $0.perSecond / $1 }
-            let columns: [String] = [
-                "    " + entrants[i].name.padding(toLength: 24, withPad: " ", startingAt: 0),
-                String(format: "%7.0f/s (%6.0f to %6.0f)", median(speeds), speeds.min() ?? 0, speeds.max() ?? 0),
-                times.isEmpty ? String(repeating: " ", count: 16) : String(format: "caller %6.1f us", median(times)),
-                i == 0 ? "" : String(format: "the first has %.2fx", median(ratios)),
-            ]
-            return columns.joined(separator: "  ")
+    /// A line for each entrant, with the speeds of its rounds.
+    var speeds: String {
+        let lines: [String] = lanes.map { (lane: Lane) -> String in
+            let way: String = lane.entrant.way.map { " (\($0))" } ?? ""
+            return "  \(lane.row.title), \(lane.entrant.name)\(way): \(ResultTable.speeds(of: lane.figures))"
         }
-        return (["  " + title] + lines).joined(separator: "\n")
+        return lines.joined(separator: "\n")
+    }
+
+    /// Adds a line for each system in each row. Of a system's ways of calling, that with the highest median counts.
+    func report(to table: inout ResultTable) {
+        var best: [Lane] = []
+        for lane in lanes {
+            if let place = best.firstIndex(where: { $0.labels == lane.labels }) {
+                if lane.speed > best[place].speed { best[place] = lane }
+            } else {
+                best.append(lane)
+            }
+        }
+        for row in CallingWay.allCases {
+            for lane in best where lane.row == row {
+                table.add(lane.figures, as: lane.labels, beside: lanes[0].figures)
+            }
+        }
     }
 
     /// Repeats the early calls, and returns a line with each system's tokens. Throws if its books have another number.
@@ -54,8 +77,8 @@ struct Race {
         Bench.progress.advance("\(title), checking the books")
         let sums: [String] = try systems.map { system in
             var admitted: Int = Books.earlyCalls
-            for (entrant, rounds) in zip(entrants, results) where entrant.system === system {
-                admitted += entrant.tokens * rounds.reduce(0) { $0 + $1.calls }
+            for lane in lanes where lane.entrant.system === system {
+                admitted += lane.entrant.tokens * lane.rounds.reduce(0) { $0 + $1.calls }
             }
             try system.makeEarlyCalls()
             let books: Books = try system.books()

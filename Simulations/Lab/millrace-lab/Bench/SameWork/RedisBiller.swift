@@ -6,41 +6,44 @@ final class RedisBiller: Biller {
     let name: String = "Redis"
     private let peer: RedisPeer
     private let cli: InstalledProgram
-    private let early: RequestForm = RedisCaller.form(.primaryOnly, key: "c-early", depth: Books.earlyCalls)
+    private let early: RedisCaller
 
-    private init(_ peer: RedisPeer, cli: InstalledProgram) { (self.peer, self.cli) = (peer, cli) }
+    private init(_ peer: RedisPeer, cli: InstalledProgram) throws {
+        (self.peer, self.cli) = (peer, cli)
+        early = try RedisCaller(port: peer.port, .never, key: "c-early", depth: Books.earlyCalls)
+    }
 
     static func start(with tools: SameWorkTools, in owner: BenchProcesses) async throws -> RedisBiller {
         let folder: URL = try RedisPeer.folder(of: tools.redis)
         let peer: RedisPeer = try await RedisPeer.start(from: folder, .always, in: owner)
-        let biller = RedisBiller(peer, cli: InstalledProgram(at: folder.appending(path: "redis-cli")))
+        let biller = try RedisBiller(peer, cli: InstalledProgram(at: folder.appending(path: "redis-cli")))
         let library: String = try String(contentsOf: tools.script("billed.lua"), encoding: .utf8)
         let output: String = try biller.command(["FUNCTION", "LOAD", library])
         guard output == "billed" else { throw StartFailure(.failed, "Redis has not loaded billed.lua: \(output)") }
         return biller
     }
 
-    /// The native load.
-    func entrant(_ wait: RedisCaller.Wait, _ load: CallerLoad) -> Entrant {
-        entrant(wait) { [port = peer.port] seconds, customers in
+    /// The native load, in each way of waiting.
+    func entrants(_ load: CallerLoad) -> [Entrant] {
+        let port: Int = peer.port
+        return makeEntrants { (wait: RedisWait, seconds: Double, customers: String) throws -> Entrant.Round in
             try load.run(seconds: seconds) { _ in
                 try RedisCaller(port: port, wait, key: customers + RequestForm.customer, depth: load.depth)
             }
         }
     }
 
-    /// redis-py.
-    func entrant(_ wait: RedisCaller.Wait, _ script: CallerScript, _ load: CallerLoad) -> Entrant {
-        entrant(wait) { [peer] seconds, customers in
+    /// redis-py, in each way of waiting.
+    func entrants(_ script: CallerScript, _ load: CallerLoad) -> [Entrant] {
+        let peer: RedisPeer = self.peer
+        return makeEntrants { (wait: RedisWait, seconds: Double, customers: String) throws -> Entrant.Round in
             try script.run(
                 seconds: seconds, load, customers: customers, arguments: ["\(peer.port)", wait.rawValue],
                 against: peer.processes)
         }
     }
 
-    func makeEarlyCalls() throws {
-        try RedisCaller(port: peer.port, .primaryOnly, key: "", depth: Books.earlyCalls).send(early.bytes)
-    }
+    func makeEarlyCalls() throws { try early.repeatCall() }
 
     func books() throws -> Books {
         let answers: [String] = [try command(["FCALL", "usage", "0"]), try command(["XLEN", "journal"])]
@@ -50,15 +53,21 @@ final class RedisBiller: Biller {
         return Books(usage: usage, journal: lines)
     }
 
-    /// `run` gets the seconds, and the beginning of the customers' names.
-    private func entrant(_ wait: RedisCaller.Wait, run: @escaping (Double, String) throws -> Entrant.Round) -> Entrant {
-        switch wait {
-        case .primaryOnly: Entrant(name: "Redis without WAITAOF", system: self) { try run($0, "cb") }
-        case .twoDisks:
-            Entrant(name: "Redis", system: self) { [port = peer.port] seconds in
-                try RedisNudger.beside(port: port) { try run(seconds, "c") }
+    /// `run` gets the way, the seconds, and the beginning of the customers' names, which each way has to itself.
+    private func makeEntrants(_ run: @escaping (RedisWait, Double, String) throws -> Entrant.Round) -> [Entrant] {
+        let port: Int = peer.port
+        var all: [Entrant] = []
+        for wait in RedisWait.allCases {
+            let customers: String = "c\(all.count)"
+            let name: String = wait == .never ? "Redis without `WAITAOF`" : "Redis"
+            let way: String? = wait == .never ? nil : wait.rawValue
+            let entrant = Entrant(name: name, system: self, way: way) { (seconds: Double) throws -> Entrant.Round in
+                guard wait.needsNudger else { return try run(wait, seconds, customers) }
+                return try RedisNudger.beside(port: port) { try run(wait, seconds, customers) }
             }
+            all.append(entrant)
         }
+        return all
     }
 
     private func command(_ words: [String]) throws -> String {

@@ -3,37 +3,48 @@ import MillraceServer
 
 /// A connection that sends billed calls to Redis, alone or in a pipeline.
 final class RedisCaller: CallerLoad.Caller {
-    /// The disks that have a call before its caller goes on.
-    enum Wait: String, Sendable {
-        /// One `WAITAOF` follows each call or pipeline, in the same round trip.
-        case twoDisks = "two-disks"
-        case primaryOnly = "primary-only"
-    }
-
+    private let wait: RedisWait
+    /// The lines of the answers to the form.
     private let lines: Int
     private var form: RequestForm
     private var answer: AnswerBytes = AnswerBytes()
     private let connection: LatencyProbe
 
-    init(port: Int, _ wait: Wait, key: String, depth: Int) throws {
-        lines = depth + (wait == .twoDisks ? 3 : 0)
-        form = RedisCaller.form(wait, key: key, depth: depth)
-        connection = try LatencyProbe(port: port, patience: 60)
-    }
+    private static let waitForReplica: [UInt8] = respCommand(["WAIT", "1", "0"])
+    private static let waitForDisks: [UInt8] = respCommand(["WAITAOF", "1", "1", "0"])
+    /// `WAITAOF` answers with an array of two numbers.
+    private static let linesOfDisks: Int = 3
 
-    static func form(_ wait: Wait, key: String, depth: Int) -> RequestForm {
+    init(port: Int, _ wait: RedisWait, key: String, depth: Int) throws {
         let call: [UInt8] = respCommand(["FCALL", "bill", "3", key, RequestForm.id, "journal", "1"])
-        let end: [UInt8] = wait == .twoDisks ? respCommand(["WAITAOF", "1", "1", "0"]) : []
-        return RequestForm(Array(repeatElement(call, count: depth).joined()) + end)
+        var request: [UInt8] = Array(repeatElement(call, count: depth).joined())
+        var lines: Int = depth
+        if wait == .afterWait {
+            request += RedisCaller.waitForReplica
+            lines += 1
+        }
+        if wait == .afterWait || wait == .together {
+            request += RedisCaller.waitForDisks
+            lines += RedisCaller.linesOfDisks
+        }
+        self.wait = wait
+        self.lines = lines
+        form = RequestForm(request)
+        connection = try LatencyProbe(port: port, patience: 60)
     }
 
     func call() throws {
         form.draw()
-        try send(form.bytes)
+        try repeatCall()
     }
 
-    /// Sends a request with `depth` calls.
-    func send(_ request: [UInt8]) throws {
+    /// Sends the last calls again, with the same idempotency keys.
+    func repeatCall() throws {
+        try send(form.bytes, lines: lines)
+        if wait == .afterReply { try send(RedisCaller.waitForDisks, lines: RedisCaller.linesOfDisks) }
+    }
+
+    private func send(_ request: [UInt8], lines: Int) throws {
         try connection.write(request)
         try answer.read(lines, .lines(1), from: connection)
         // Errors and refusals have a minus sign.

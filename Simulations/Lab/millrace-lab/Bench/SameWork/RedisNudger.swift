@@ -1,10 +1,7 @@
 import Foundation
 import Synchronization
 
-/// Makes a primary ask its replicas for their progress every 2 ms.
-///
-/// A replica answers that question before it has synced, and then says nothing for up to a second. So without this,
-/// `WAITAOF` stalls whenever all callers wait.
+/// Makes a primary ask its replicas for their progress every 2 ms. ``RedisWait`` says why.
 final class RedisNudger: Sendable {
     private let isStopping = Atomic<Bool>(false)
     private let failure: Mutex<(any Error)?> = Mutex(nil)
