@@ -1,5 +1,7 @@
 """An outage stalls only the first calls, whatever other rules and slots do meanwhile."""
 
+import itertools
+
 import pytest
 from test_storms import is_admitted
 from test_visitors import web  # noqa: F401
@@ -106,6 +108,23 @@ def test_neither_an_unknown_rule_nor_an_isolated_commit_ends_an_outage(connect, 
         limiter.acquire("closed", "bob", fail_fast=True)
 
 
+def test_a_look_that_a_node_answers_while_it_is_not_ready_ends_no_outage(connect, mock, outage, monkeypatch):
+    def answer(request, usual=mock._answer):
+        return UNDECIDED if request.path == "/readyz" and not mock.ready else usual(request)
+
+    monkeypatch.setattr(mock, "_answer", answer)
+    mock.answers = [lambda r: outage(r) if r.body["rule"] == "closed" and r.body["cost"] else ALLOWED]
+    limiter = connect(mock.addresses)
+    assert not is_admitted(limiter, "closed", "ann")
+    eventually(lambda: len(looks_at(mock, "closed")) >= 2)
+    eventually(lambda: is_admitted(limiter, "open", "ann"))
+    assert limiter.acquire("closed", "ann", 0)
+    with known():
+        limiter.acquire("closed", "ann", fail_fast=True)
+    mock.answers, mock.ready = [ALLOWED], {0, 1, 2}
+    eventually(lambda: is_admitted(limiter, "closed", "ann"))
+
+
 def test_the_probe_asks_about_a_bounded_number_of_rules(connect, mock, begin_outage, monkeypatch):
     monkeypatch.setattr(_outage, "MAXIMUM_LOOKS", 2)
     begin_outage(limiter := connect(mock.addresses))
@@ -169,6 +188,7 @@ def test_fail_open_shortens_only_the_default_timeout(web, mock, skip_time, caplo
 def test_without_a_majority_a_rule_that_allows_leaves_the_others_failing_at_once(make_client, tmp_path):
     rules = """rules:
       - {name: api, quota: 100/720h}
+      - {name: closed, rate: 100/s}
       - {name: open, rate: 100/s, onIsolation: allow}
       - {name: trial, rate: 100/s, shadow: true}
       - {name: job, concurrency: 1}"""
@@ -178,10 +198,10 @@ def test_without_a_majority_a_rule_that_allows_leaves_the_others_failing_at_once
         nodes.kill(1)
         nodes.kill(2)
         eventually(lambda: limiter.acquire("open", "ann").isolated)
-        assert not is_admitted(limiter, "api", "ann", timeout=2)
-        for rule in ("open", "trial"):
-            eventually(lambda rule=rule: is_admitted(limiter, rule, "ann"))
+        eventually(lambda: not is_admitted(limiter, "closed", "ann", timeout=2))
+        for rule, key in itertools.product(["open", "trial"], "abcdef"):  # The last node has owned some of these.
+            eventually(lambda rule=rule, key=key: is_admitted(limiter, rule, key))
             with known():
-                limiter.acquire("api", "ann", fail_fast=True)
+                limiter.acquire("closed", key, fail_fast=True, timeout=2)
             with known():
-                limiter.take_slot("job", "gpu", fail_fast=True)
+                limiter.take_slot("job", "gpu", fail_fast=True, timeout=2)

@@ -161,7 +161,7 @@ class Cluster:
                 if isinstance(verdict := self._judge(call, attempt.node, outcome), Answer):
                     if verdict.body.get("isolated"):
                         self._answered.note_answer(call)
-                    elif only is None and _shows_health(verdict, call):
+                    elif only is None and _shows_health(verdict, call) and not self._is_left_to_the_probe(call):
                         self._note_decision()
                     if verdict.problem in FULL:
                         raise ClusterFull(verdict.complaint, verdict.problem, call.idempotency_key)
@@ -187,6 +187,10 @@ class Cluster:
             outage.note_failure(call, now())
             raise Unavailable(f"the cluster is known to be unavailable ({outage.reasons})", call.idempotency_key)
 
+    def _is_left_to_the_probe(self, call: Call) -> bool:
+        """For keys that it has owned, a node that is cut off may give answers that look like the cluster's."""
+        return self._known_outage() is not None and (self._answered.cover(call) or call.only_looks())
+
     def _note_decision(self) -> None:
         self._decided_at, self._outage = now(), None
         self._answered.names.clear()
@@ -196,10 +200,10 @@ class Cluster:
             return
         self._answered.note_failure(call)
         if outage := self._known_outage():
-            outage.note_failure(call, now())
+            outage.note_timeout(call, now())
         elif self._decided_at < began and self._has_only_failed_nodes():
             outage = Outage(reasons, self._end_of_next_probe())
-            outage.note_failure(call, now())
+            outage.note_timeout(call, now())
             self._outage = outage
             yield Spawn(self._watch(outage))
 
@@ -215,14 +219,22 @@ class Cluster:
                         return
                     outage.known_until = self._end_of_next_probe()
                     if verdict := (yield from self._probe(node, look)):
-                        if _shows_health(verdict, look):
-                            return self._note_decision()
-                        self._answered.note_answer(look)
+                        yield from self._weigh(verdict, look, outage)
                     elif node.health == Health.SILENT:
                         break
                 yield Sleep(PROBE_INTERVAL / len(self._nodes))
         finally:
             outage.known_until = -math.inf
+
+    def _weigh(self, verdict: Answer, look: Call, outage: Outage) -> Steps[None]:
+        """A node answers a look at a key that it has owned even while it is cut off, and does not say so."""
+        if not _shows_health(verdict, look):
+            return self._answered.note_answer(look)
+        asked = yield from self._send_alone(self._prepare(readiness(), [verdict.node], 0, self._attempt_timeout))
+        if not (isinstance(asked, Answer) and asked.status == 503):  # A proxy need not pass /readyz on.
+            return self._note_decision()
+        verdict.node.health = Health.UNDECIDED
+        return None if outage.has_stalled(look) else self._answered.note_answer(look)
 
     def _end_of_next_probe(self) -> float:
         return now() + self._attempt_timeout + 2 * PROBE_INTERVAL

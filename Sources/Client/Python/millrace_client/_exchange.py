@@ -128,6 +128,9 @@ class Call:
             members += ',"waitMs":0'
         return f"{{{members}{_members_of(self.body or {})}}}"
 
+    def only_looks(self) -> bool:
+        return {permit["cost"] for permit in self.permits()} == {0}
+
     def needs_log(self) -> bool:
         return self.is_metered or self.idempotency_key is not None
 

@@ -21,6 +21,15 @@ class Outage:
     asked_at: float = -math.inf
     _permits: dict[str | None, dict[str, Any]] = field(default_factory=dict)
     """The latest permit that has failed under each rule, so one key cannot keep an outage going. None is for slots."""
+    _stalled: set[str] = field(default_factory=set)
+    """The rules under which a call has used its whole timeout."""
+
+    def note_timeout(self, call: Call, now: float) -> None:
+        self._stalled.update(_rules_of(call))
+        self.note_failure(call, now)
+
+    def has_stalled(self, call: Call) -> bool:
+        return not self._stalled.isdisjoint(_rules_of(call))
 
     def note_failure(self, call: Call, now: float) -> None:
         self.asked_at = now

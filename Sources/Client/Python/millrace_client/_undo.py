@@ -157,8 +157,7 @@ class Invocation:
         return undo
 
     def _send(self, undo: Call, timeout: float | None) -> Steps[Undo]:
-        body = undo.body or {}
-        if not any(permit["cost"] for permit in body.get("permits", [body])):
+        if undo.only_looks():
             return Undo(outcome="unknown")
         body = (yield from self._means.cluster.ask(undo, timeout)).checked()
         return Undo(outcome=body["outcome"], reason=body.get("reason"))
