@@ -2,7 +2,7 @@
 """Makes the fixtures of a release with that release's program. README.md says what they hold.
 
 usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup] [accounts] [bills] [months]
-                       [ledger]
+                       [ledger] [rows] [upgraded=EARLIER_RELEASE]
 """
 
 import http.client
@@ -36,10 +36,10 @@ def eventually(condition):
     sys.exit("the cluster did not answer as expected")
 
 
-def send(method, path, body=None, call_id=None):
+def send(method, path, body=None, call_id=None, id_field="Idempotency-Key"):
     connection = http.client.HTTPConnection("127.0.0.1", HTTP + 1, timeout=30)
-    fields = {"Content-Type": "application/json", **({"Idempotency-Key": call_id} if call_id else {})}
-    if call_id and "ledger" in WANTED:
+    fields = {"Content-Type": "application/json", **({id_field: call_id} if call_id else {})}
+    if call_id and id_field == "Idempotency-Key" and "ledger" in WANTED:
         fields["Millrace-Attempt"] = "first"
     connection.request(method, path, body and json.dumps(body), fields)
     return connection
@@ -98,6 +98,7 @@ def expect(status, method, path, body, call_id=None):
     answer = call(method, path, body, call_id)
     if answer[0] != status:
         sys.exit(f"{method} {path} {body}: {answer}")
+    return json.loads(answer[1] or "null")
 
 
 def use_accounts(phase):
@@ -243,12 +244,8 @@ def use_months(cluster):
 def use_ledger():
     """Writes a journal with an undo, leaves a stream open, and spends credits past a level of notices."""
 
-    def ask(path, key, cost, call_id, status=200, **more):
-        body = {"rule": "llm", "key": key, "cost": cost, **more}
-        answer = call("POST", path, body, call_id)
-        if answer[0] != status:
-            sys.exit(f"POST {path} {body}: {answer}")
-        return json.loads(answer[1])
+    def ask(path, key, cost, call_id, **more):
+        return expect(200, "POST", path, {"rule": "llm", "key": key, "cost": cost, **more}, call_id)
 
     rule = {"name": "llm", "quota": "1000/month", "journal": "month", "notifyAtCredits": [100, 0]}
     expect(200, "PUT", "/v1/rules", {"rules": [{**rule, "rememberIdsFor": "31d"}]})
@@ -263,6 +260,74 @@ def use_ledger():
     expect(200, "POST", f"/v1/reserve/{stream['id']}/progress", {"used": 70})
     expect(200, "PUT", "/v1/rules/llm/keys/cid", {"quota": "0/month", "credits": 150})
     ask("/v1/acquire", "cid", 60, "low")
+
+
+def use_rows(cluster):
+    """Bills two months by plan and with overage, also under secret keys, and gives the journal two readers."""
+
+    def take(key, cost, rule="pay"):
+        expect(200, "POST", "/v1/acquire", {"rule": rule, "key": key, "cost": cost})
+
+    def change(key, **fields):
+        expect(200, "PUT", f"/v1/key?rule=pay&key={key}", fields)
+
+    def reserve(key, cost, ttl_ms, **more):
+        body = {"rule": "pay", "key": key, "cost": cost, "ttlMs": ttl_ms, **more}
+        return "/v1/reserve/" + expect(200, "POST", "/v1/reserve", body, f"job-{key}")["id"]
+
+    def move_up(key):
+        for plan, cost in [("pro", 1200), ("max", 300)]:
+            change(key, plan=plan)
+            take(key, cost)
+
+    plans = {
+        "pro": {"quota": "1000/month", "overage": 500},
+        "max": {"quota": "2000/month"},
+        "metered": {"quota": "0/month", "overage": "unlimited"},
+        "open": {"unlimited": True},
+    }
+    rules = [
+        {"name": "pay", "quota": "1000/month", "plans": plans, "journal": "month"},
+        {"name": "year", "quota": "5000/year", "lend": True},
+        {"name": "secret", "quota": "100/month", "key": {"header": "X-Api-Key"}},
+        {"name": "renamed", "quota": "100/month"},
+    ]
+    expect(200, "PUT", "/v1/rules", {"rules": rules})
+    for reader in ["archive", "audit"]:
+        expect(200, "PUT", f"/v1/journal/readers/{reader}", None)
+    expect(200, "PUT", "/v1/journal/settings", {"whenFull": "drop"})
+    move_up("lea")
+    change("kim", plan="max", until="2027-06-10")
+
+    cluster.go_to("2027-06-15T11:50")
+    may = expect(200, "GET", "/v1/journal?reader=archive", None)
+    expect(200, "POST", "/v1/journal/acknowledge", {"through": may["next"], "reader": "archive"})
+    move_up("ann")
+    change("bob", plan="pro", cap=100, credits=50)
+    take("bob", 1100)
+    change("cid", plan="open")
+    take("cid", 77)
+    expect(200, "POST", reserve("dan", 400, 5000) + "/progress", {"used": 30})
+    eventually(lambda: expect(200, "GET", "/v1/key?rule=pay&key=dan", None)["limits"][0]["used"] == 30)
+    change("eve", quota="0/month", credits=100)
+    reserve("eve", 80, 3_600_000)
+    expect(200, "POST", "/v1/key/grant?rule=pay&key=eve", {"tokens": -100, "lasting": True})
+    automatic = send("POST", "/v1/acquire", {"rule": "pay", "key": "fay", "cost": 9}, "call-fay", "Millrace-Call")
+    if not json.loads(automatic.getresponse().read()).get("remembered"):
+        sys.exit("the automatic id was not used")
+    lost = {"window": "2027-05-01T00:00:00Z", "plan": "pro", "tokens": 40, "credits": 0, "id": "lost-1"}
+    expect(200, "POST", "/v1/journal/replay", {"rule": "pay", "key": "gus", "lines": [lost]}, "replay-1")
+    job = reserve("hal", 50, 60_000, labels={"model": "auto"})
+    expect(200, "POST", f"{job}/commit", {"actual": 20, "labels": {"model": "large"}})
+    take("ida", 200)
+    expect(200, "POST", "/v1/key/reset?rule=pay&key=ida", None)
+    joint = [{"rule": "pay", "key": "joe", "plan": "metered"}, {"rule": "year", "key": "joe", "startMonth": 9}]
+    expect(200, "POST", "/v1/changes", {"changes": joint})
+    take("joe", 3000)
+    take("joe", 10, "year")
+    take("sk_live_1", 60, "secret")
+    take("sk_live_1", 25, "renamed")
+    expect(200, "PUT", "/v1/rules/renamed", {"quota": "100/month", "key": {"secret": True}})
 
 
 class Cluster:
@@ -327,16 +392,28 @@ class Cluster:
         self.wait_for_owners(NODES)
 
     def fill_log(self):
-        """Makes large entries that compress well, until nodes 1 and 2 have taken a snapshot."""
+        """Makes large entries that compress well, until nodes 1 and 2 have taken a new snapshot."""
         limit = {"rate": {"tokens": 1, "per": "1h"}}
         overrides = {f"{i}{'x' * 4000}": limit for i in range(100)}
-        while not all(any(self.folder.glob(f"data-{n}/snapshot-*")) for n in [1, 2]):
+        old = set(self.folder.glob("data-*/snapshot-*"))
+        while not all(set(self.folder.glob(f"data-{n}/snapshot-*")) - old for n in [1, 2]):
             put("filler", overrides=overrides)
         delete("filler")
 
     def pack(self, name):
         folders = [f"data-{n}" for n in NODES]
         subprocess.run(["tar", "-czf", f"{RELEASE}-{name}.tar.gz", "-C", self.folder, *folders], check=True)
+
+    def save_in_each_way(self, story, listing):
+        """Saves a backup, the answer to `GET /v1/LISTING`, the folders with only a log, and those with a snapshot."""
+        subprocess.run([PROGRAM, "backup", f"{RELEASE}-{story}.backup", "--http", f"127.0.0.1:{HTTP + 1}"], check=True)
+        Path(f"{RELEASE}-{story}-{listing}.json").write_bytes(call("GET", f"/v1/{listing}")[1])
+        self.end(signal.SIGKILL, NODES)
+        self.pack(f"{story}-killed")
+        self.start()
+        self.fill_log()
+        self.end(signal.SIGTERM, NODES)
+        self.pack(f"{story}-snapshot-stopped")
 
 
 if "killed" in WANTED:
@@ -378,25 +455,27 @@ if "months" in WANTED:
         cluster.set_wall_clock("2027-04-10T12:00")
         cluster.start()
         use_months(cluster)
-        subprocess.run([PROGRAM, "backup", f"{RELEASE}-months.backup", "--http", f"127.0.0.1:{HTTP + 1}"], check=True)
-        Path(f"{RELEASE}-months-notices.json").write_bytes(call("GET", "/v1/notices")[1])
-        cluster.end(signal.SIGKILL, NODES)
-        cluster.pack("months-killed")
-        cluster.start()
-        cluster.fill_log()
-        cluster.end(signal.SIGTERM, NODES)
-        cluster.pack("months-snapshot-stopped")
+        cluster.save_in_each_way("months", "notices")
 
 if "ledger" in WANTED:
     with Cluster() as cluster:
         cluster.set_wall_clock("2027-06-15T11:50")
         cluster.start()
         use_ledger()
-        subprocess.run([PROGRAM, "backup", f"{RELEASE}-ledger.backup", "--http", f"127.0.0.1:{HTTP + 1}"], check=True)
-        Path(f"{RELEASE}-ledger-journal.json").write_bytes(call("GET", "/v1/journal")[1])
-        cluster.end(signal.SIGKILL, NODES)
-        cluster.pack("ledger-killed")
+        cluster.save_in_each_way("ledger", "journal")
+
+if "rows" in WANTED:
+    with Cluster() as cluster:
+        cluster.set_wall_clock("2027-05-20T12:00")
+        cluster.start()
+        use_rows(cluster)
+        cluster.save_in_each_way("rows", "journal")
+
+for earlier in [word.removeprefix("upgraded=") for word in WANTED if word.startswith("upgraded=")]:
+    with Cluster() as cluster:
+        subprocess.run(["tar", "-xzf", f"{earlier}-months-snapshot-stopped.tar.gz", "-C", cluster.folder], check=True)
+        cluster.set_wall_clock("2027-06-15T11:57")
         cluster.start()
         cluster.fill_log()
         cluster.end(signal.SIGTERM, NODES)
-        cluster.pack("ledger-snapshot-stopped")
+        cluster.pack("months-upgraded")

@@ -14,10 +14,11 @@ extension SystemTests {
                     "d699631-killed", "d699631-snapshot-killed", "46e70e1-stopped", "46e70e1-snapshot-killed",
                     "0cf80fe-stopped", "0cf80fe-snapshot-killed", "3c58bd2-stopped", "3c58bd2-snapshot-killed",
                     "bdaaa6d9-stopped", "bdaaa6d9-snapshot-killed", "5355d903-stopped", "5355d903-snapshot-killed",
-                    "d699631-stopped", "d699631-snapshot-stopped", "46e70e1-snapshot-stopped",
+                    "9ccee4b0-stopped", "9ccee4b0-snapshot-killed", "d699631-stopped", "d699631-snapshot-stopped",
+                    "46e70e1-snapshot-stopped",
                     "0cf80fe-snapshot-stopped", "3c58bd2-snapshot-stopped", "bdaaa6d9-snapshot-stopped",
-                    "5355d903-snapshot-stopped",
-                ], first: 12))
+                    "5355d903-snapshot-stopped", "9ccee4b0-snapshot-stopped",
+                ], first: 14))
         func folders(archive: String) throws {
             // Otherwise the buckets would refill for the age of the archive.
             let arguments: [String] = hasAccounts(archive) ? ["--outage-refill", "never"] : []
@@ -38,7 +39,7 @@ extension SystemTests {
 
         @Test(
             "A release's backup begins a new cluster with all rules and all usage",
-            arguments: ["46e70e1", "0cf80fe", "3c58bd2", "bdaaa6d9", "5355d903"])
+            arguments: ["46e70e1", "0cf80fe", "3c58bd2", "bdaaa6d9", "5355d903", "9ccee4b0"])
         func backup(release: String) throws {
             try ClusterHarness.run(nodes: 1, prepare: { restore(release, for: $0) }) { cluster in
                 try expectRules(of: release, at: cluster.nodes[0])
@@ -50,19 +51,36 @@ extension SystemTests {
 
         @Test(
             "A release's past months, planned ends, notices, refunds, moved rules and reservations are all there",
-            arguments: ["bdaaa6d9", "5355d903"], ["months-killed", "months-snapshot-stopped", "months"])
+            arguments: Tier.sample(["bdaaa6d9", "5355d903", "9ccee4b0"], first: 2),
+            ["months-killed", "months-snapshot-stopped", "months"])
         func months(release: String, kind: String) throws {
             try open("\(release)-\(kind)", isBackup: kind == "months") { node, clock in
                 try OldMonths(node: node, clock: clock, isRestored: kind == "months").expectAll(of: release)
             }
         }
 
+        @Test("The same holds for folders that the last release has taken over from the one before")
+        func upgradedMonths() throws {
+            try open("9ccee4b0-months-upgraded", isBackup: false) { node, clock in
+                try OldMonths(node: node, clock: clock, isRestored: false).expectAll(of: "5355d903")
+            }
+        }
+
         @Test(
             "A release's journal, undone call, open stream and notices of credits are all there",
-            arguments: ["ledger-killed", "ledger-snapshot-stopped", "ledger"])
-        func ledger(kind: String) throws {
-            try open("5355d903-\(kind)", isBackup: kind == "ledger") { node, _ in
-                try OldLedger(node: node).expectAll(of: "5355d903")
+            arguments: Tier.sample(["5355d903", "9ccee4b0"]), ["ledger-killed", "ledger-snapshot-stopped", "ledger"])
+        func ledger(release: String, kind: String) throws {
+            try open("\(release)-\(kind)", isBackup: kind == "ledger") { node, _ in
+                try OldLedger(node: node).expectAll(of: release)
+            }
+        }
+
+        @Test(
+            "A release's rows by plan, overage, caps, secret keys and readers are all there",
+            arguments: ["rows-killed", "rows-snapshot-stopped", "rows"])
+        func rows(kind: String) throws {
+            try open("9ccee4b0-\(kind)", isBackup: kind == "rows") { node, _ in
+                try OldRows(node: node).expectAll(of: "9ccee4b0")
             }
         }
 

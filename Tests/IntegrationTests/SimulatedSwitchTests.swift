@@ -76,7 +76,7 @@ extension SystemTests {
             reach { $0.role == .leader }
             reach { runtime in
                 let last: [UInt8]? = runtime.entry(at: runtime.lastIndex)?.payload
-                return last == [14, 7, 14] || runtime.directory != nil
+                return last == [15, 7, 15] || runtime.directory != nil
             }
             reach { $0.directory != nil }
             reach { $0.served != 0 }

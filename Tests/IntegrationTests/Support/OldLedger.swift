@@ -9,25 +9,13 @@ struct OldLedger {
 
     func expectAll(of release: String) throws {
         #expect(try rows() == ["ann: 38, 0", "bob: 400, 0", "cid: 60, 60"])
-        try expectLines(in: Repository.file("Tests/Fixtures/\(release)-ledger-journal.json"))
+        // The first line was acknowledged, and is gone.
+        let kinds: [String] = try node.expectJournal(toBeginAsIn: "\(release)-ledger-journal.json")
+        #expect(kinds == ["call", "call", "undo", "call", "reserve", "credits", "call"])
         try expectUndo()
         try expectNotices()
         try expectStream()
         #expect(try rows() == ["ann: 31, 0", "bob: 70, 0", "cid: 150, 150"])
-    }
-
-    /// `file` has the release's own answer. The first line was acknowledged, and is gone.
-    private func expectLines(in file: URL) throws {
-        func lines(_ data: Data) throws -> [NSDictionary] {
-            let page = try JSONSerialization.jsonObject(with: data) as? [String: Any]
-            return (page?["lines"] as? [[String: Any]] ?? []).map {
-                NSDictionary(dictionary: $0.filter { $0.key != "cursor" })
-            }
-        }
-        let old: [NSDictionary] = try lines(Data(contentsOf: file))
-        let kinds: [String] = old.compactMap { $0["kind"] as? String }
-        #expect(kinds == ["call", "call", "undo", "call", "reserve", "credits", "call"])
-        #expect(try Array(lines(Data(node.get("/v1/journal").body.utf8)).prefix(old.count)) == old)
     }
 
     private func expectUndo() throws {
