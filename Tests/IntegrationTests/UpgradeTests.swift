@@ -9,6 +9,7 @@ extension SystemTests {
         private let rules: String = """
             {"rules":[{"name":"fast","rate":"50/s"},{"name":"ample","rate":"1000/s"},
             {"name":"billed","quota":"1000000/720h"},{"name":"api","quota":"100000000/720h"},
+            {"name":"rows","quota":"10/720h","overage":5,"plans":{"max":{"quota":"30/720h"}},"key":{"secret":true}},
             {"name":"shop","rate":"10/720h","quota":"100/720h","plans":{"pro":{"rate":"20/720h","quota":"200/720h"}}}]}
             """
 
@@ -33,6 +34,7 @@ extension SystemTests {
                             #expect(try self.state(of: key, at: node) == state, "\(stage): \(key)")
                         }
                     }
+                    try expectRows(of: stage, in: cluster)
                     try expectOldClientToWork(with: cluster, stage)
                     try BilledCaller.proceed(payers.filter { !$0.isHeld })
                 }
@@ -41,16 +43,16 @@ extension SystemTests {
                 try BilledCaller.hold(payers.prefix(3)) {
                     for node in cluster.nodes {
                         #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
+                        let stoppedAt: Int = try status(at: cluster.nodes[node.id % 3], "commitIndex")
                         node.program = nil
                         try cluster.startAll()
                         try check("upgraded\(node.id)")
+                        try expectEqualStates(in: cluster, after: stoppedAt)
+                        let versions: [String] = try cluster.nodes.map { try status(at: $0, "version") }
+                        #expect(versions.count { $0 == versions[0] } == node.id, "\(versions)")
                     }
-                    #expect(
-                        eventually(within: 30) {
-                            cluster.nodes.allSatisfy { $0.logFormat == ClusterHarness.newestFormat }
-                        })
                 }
-                try check("switched")
+                try check("new")
                 // The old client goes on asking for a rule that has moved to the log.
                 let moving: HTTPAnswer = try HTTPCall.send(
                     "POST /v1/reserve", port: cluster.nodes[0].httpPort, body: #"{"rule":"fast","key":"other"}"#)
@@ -70,6 +72,41 @@ extension SystemTests {
                 let local: [LoggedAdmission] = try DecisionLogReader.all([cluster.folder.file("client-decisions")])
                 #expect(try PromiseChecker.violations(cluster.admissions() + local).isEmpty)
                 #expect(!cluster.nodes.contains { $0.logText.contains("broke the protocol") })
+            }
+        }
+
+        private func status<Value>(at node: ClusterHarness.Node, _ field: String) throws -> Value {
+            try #require(try node.get("/v1/cluster").json[field] as? Value)
+        }
+
+        /// Old and new nodes must have the same state, to the byte. They compare it soon after one has started.
+        private func expectEqualStates(in cluster: ClusterHarness, after entry: Int) throws {
+            var comparison: [String: Any] = [:]
+            let areEqual: Bool = try eventually(within: 60, every: 0.2) {
+                comparison = try cluster.nodes[0].get("/v1/cluster").json["comparison"] as? [String: Any] ?? [:]
+                return comparison["entry"] as? Int ?? 0 > entry && comparison["equal"] as? [Int] == [1, 2, 3]
+            }
+            #expect(areEqual, "\(comparison)")
+        }
+
+        /// Bills a secret key with a cap under two plans, with each step at another node.
+        private func expectRows(of key: String, in cluster: ClusterHarness) throws {
+            let query: String = "?rule=rows&key=\(key)"
+            func take(_ cost: Int) -> (line: String, body: String) {
+                ("POST /v1/acquire", #"{"rule":"rows","key":"\#(key)","cost":\#(cost)}"#)
+            }
+            let steps: [(line: String, body: String)] = [
+                ("PUT /v1/key\(query)", #"{"cap":3}"#), take(13), take(1), ("PUT /v1/key\(query)", #"{"plan":"max"}"#),
+                take(20), take(1),
+            ]
+            let statuses: [Int] = try steps.enumerated().map { i, step in
+                try HTTPCall.send(step.line, port: cluster.nodes[i % 3].httpPort, body: step.body).status
+            }
+            #expect(statuses == [200, 200, 429, 200, 200, 429], "\(key)")
+            for node in cluster.nodes {
+                let rows = try node.get("/v1/key/usage\(query)").json["usage"] as? [[String: Any]] ?? []
+                let figures: [[Int?]] = rows.map { [$0["used"] as? Int, $0["overage"] as? Int] }
+                #expect(figures == [[13, 3], [20, 0]], "\(key), node \(node.id)")
             }
         }
 
