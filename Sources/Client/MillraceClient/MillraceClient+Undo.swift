@@ -74,7 +74,7 @@ extension MillraceClient.Decision {
     /// same answer. A call that was not allowed is ``MillraceClient/UndoResult/unknown``.
     ///
     /// Throws `cannotUndo` if the call had no cost, or was under a guard without an idempotency key. Throws
-    /// `notAvailable` if not all nodes are upgraded or too many calls are waiting.
+    /// `notAvailable` if too many calls are waiting.
     @discardableResult
     public func undo() async throws -> MillraceClient.UndoResult {
         guard isAllowed else { return .unknown }

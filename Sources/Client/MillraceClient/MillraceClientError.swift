@@ -55,7 +55,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let noFreeSlot = Code(kind: .noFreeSlot)
         /// The lease of a slot ended before the work did, because no node could renew it. The work was cancelled.
         public static let slotLost = Code(kind: .slotLost)
-        /// The cluster could not decide in time, or not all of its nodes are upgraded.
+        /// The cluster could not decide in time.
         public static let notAvailable = Code(kind: .notAvailable)
         /// A request about a key's state was refused, and nothing has changed: a number is out of range, the key has
         /// no quota to add to, or the token lacks the scope.

@@ -2,7 +2,7 @@ import MillraceHolders
 import MillraceNodeRuntime
 import MillraceOwners
 
-// A message has only one encoding, except that some kinds may have fields of release 0.3.0, which are skipped.
+// A message has only one encoding, except that some kinds have reserved fields, which are skipped.
 
 extension PeerMessage {
     /// Whether it says all that these bytes do.
