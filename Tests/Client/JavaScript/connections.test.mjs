@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import dns from "node:dns";
 import { createServer } from "node:http";
 import { test } from "node:test";
+import { sleep } from "./support/helpers.mjs";
 import { allowed, busy, mockNode, patient, problem } from "./support/mock.mjs";
 import { Client } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const failures = {
   "is frozen": () => {},
@@ -18,11 +20,20 @@ for (const [name, fail] of Object.entries(failures)) {
     t.after(() => first.close().closeAllConnections());
     const addresses = () => ["127.0.0.2", "127.0.0.1"].map((address) => ({ address, family: 4 }));
     t.mock.method(dns, "lookup", (_name, _options, done) => setImmediate(done, null, addresses()));
-    const client = new Client(`node.test:${port}`, { ...patient, attemptTimeoutMs: 1_000 });
+    const client = new Client(`node.test:${port}`, { ...patient, attemptTimeoutMs: 300 });
     for (const _ of [1, 2, 3]) assert.ok((await client.acquire("api", "ann")).allowed);
     assert.ok(asked > 0);
   });
 }
+
+test("a rule's delay may be longer than the call's timeout", async (t) => {
+  inVirtualTime(t);
+  const { status, body: needsWait } = problem(422, "needs-wait");
+  const node = await mockNode(t, ({ body }) =>
+    body.waitMs ? sleep(4_000, allowed()) : { status, body: { ...needsWait, delayMs: 4_000 } },
+  );
+  assert.ok((await new Client(node.address).acquire("api", "ann", { timeoutMs: 3_000 })).allowed);
+});
 
 test("a call that its rule delays is repeated with that wait, and gives its place up", async (t) => {
   const needsWait = problem(422, "needs-wait");

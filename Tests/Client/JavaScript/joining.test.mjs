@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "./support/helpers.mjs";
+import { eventually, stopTheClock } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
 import { Client, Unavailable } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const burst = (client, keys, options) => Promise.all([...keys].map((key) => client.acquire("api", key, options)));
 const sizesOf = (node) => node.batches.map((batch) => batch.body.calls.length);
@@ -10,12 +11,6 @@ const keysOf = (node, line = "POST /v1/acquire") =>
   node.calls.filter((call) => call.line === line).map((call) => call.body.key);
 const undone = { body: { outcome: "undone" } };
 const exact = { ...patient, exactlyOnce: true };
-
-/** With this clock, no request becomes overdue, however busy the machine is. */
-function stopTheClock(t) {
-  const now = performance.now();
-  t.mock.method(performance, "now", () => now);
-}
 
 test("a lone call keeps its own request, and needs no timer", async (t) => {
   const node = await mockNode(t);
@@ -195,6 +190,7 @@ for (const [delayMs, waitMs] of [
 }
 
 test("a call that times out or is aborted is undone, and harms no other of its batch", async (t) => {
+  inVirtualTime(t);
   let release;
   const held = new Promise((resolve) => (release = () => resolve(allowed())));
   const node = await mockNode(t, ({ line }) => (line === "POST /v1/undo" ? undone : held));

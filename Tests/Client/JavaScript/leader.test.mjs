@@ -1,9 +1,10 @@
 // A call that needs the log and has a request of its own goes to the leader.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "./support/helpers.mjs";
+import { sleep } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, mockNode, patient, remembered, silence } from "./support/mock.mjs";
 import { Client } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 /** The nodes name this leader as real nodes do. */
 function elect(nodes, leader) {
@@ -21,6 +22,7 @@ async function nodesAsked(nodes, client, count, options) {
 
 /** Three nodes, and a client that has found the second one to lead. */
 async function ledCluster(t, settings) {
+  inVirtualTime(t);
   const nodes = [await mockNode(t), await mockNode(t), await mockNode(t)];
   const addresses = nodes.map((node) => node.address);
   const client = new Client(addresses, { ...patient, exactlyOnce: true, ...settings });
@@ -106,16 +108,14 @@ for (const [name, settings, options, laterMs] of [
 ]) {
   test(`a leader that ${name} gets no further call`, async (t) => {
     const { nodes, client } = await ledCluster(t, settings);
-    let now = performance.now();
-    t.mock.method(performance, "now", () => now);
     let goOn;
     const held = new Promise((resolve) => (goOn = resolve));
     nodes[1].answer = ({ body }) => (body.key === "stalled" ? held : allowed());
     nodes[1].calls.length = 0;
     const stalled = client.acquire("api", "stalled", options);
-    await eventually(() => nodes.some(({ calls }) => calls.at(-1)?.body.key === "stalled"));
+    await sleep(1);
     const atLeader = nodes[1].calls.length;
-    now += laterMs;
+    await sleep(laterMs);
     const later = await nodesAsked(nodes, client, 6, options);
     goOn(allowed());
     assert.deepEqual([atLeader, later, (await stalled).allowed], [1, [0, 2], true]);

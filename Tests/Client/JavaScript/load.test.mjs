@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { eventually } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, mockNode, patient, silence } from "./support/mock.mjs";
 import { Client, Connections, Overloaded, Unavailable } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const keysOf = (node) => node.calls.map((call) => call.body?.key ?? call.line.split("/").at(-1));
 
@@ -125,6 +126,7 @@ const hasty = { failFast: true, timeoutMs: 150 };
 
 for (const [name, failure] of Object.entries({ silent: silence, dead: hangUp, "not ready": busy })) {
   test(`if all nodes are ${name}, calls fail unsent until a probe has a verdict`, async (t) => {
+    inVirtualTime(t);
     const node = await mockNode(t, () => failure);
     const client = new Client(node.address, { ...patient, attemptTimeoutMs: 500 });
     await assert.rejects(client.acquire("api", "first", hasty), /no node gave a verdict/);
@@ -135,7 +137,7 @@ for (const [name, failure] of Object.entries({ silent: silence, dead: hangUp, "n
       () => client.reserve("api", "later", 1, { failFast: true }),
       () => client.reserveAll(permits, { failFast: true }),
     ]) {
-      await assert.rejects(call, { name: "Unavailable", message: /still away.*127\.0\.0\.1/ });
+      await assert.rejects(call, { name: "Unavailable", message: new RegExp(`still away.*${node.address}`) });
     }
     // The first key stays undecidable.
     node.answer = ({ body }) => (body?.key === "first" ? failure : allowed());
@@ -148,6 +150,7 @@ for (const [name, failure] of Object.entries({ silent: silence, dead: hangUp, "n
 }
 
 test("a known outage ends the calls that repeat or wait for a place, if they may fail fast", async (t) => {
+  inVirtualTime(t);
   const node = await mockNode(t, () => busy);
   const client = new Client(node.address, { ...patient, maxInFlight: 2 });
   const repeating = client.acquire("api", "repeats", { failFast: true });
@@ -163,6 +166,7 @@ test("a known outage ends the calls that repeat or wait for a place, if they may
 });
 
 test("one key that fails while others are decided is no outage", async (t) => {
+  inVirtualTime(t);
   const node = await mockNode(t, ({ body }) => (body?.key === "bad" ? busy : allowed()));
   const client = new Client(node.address, patient);
   const failing = assert.rejects(client.acquire("api", "bad", { failFast: true, timeoutMs: 2_000 }), Unavailable);

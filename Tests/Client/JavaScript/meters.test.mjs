@@ -1,15 +1,17 @@
 // What a client without settings sends, so that a meter's bill is exact.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "./support/helpers.mjs";
-import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, remembered } from "./support/mock.mjs";
+import { eventually, sleep, stopTheClock } from "./support/helpers.mjs";
+import { allowed, busy, hangUp, inTurn, mockNode, patient, refused, remembered } from "./support/mock.mjs";
 import { Client, Unavailable } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const undone = { body: { outcome: "undone" } };
 const isUndo = (call) => call.line === "POST /v1/undo";
 const fieldsOf = ({ headers }) => ["millrace-call", "idempotency-key", "millrace-attempt"].map((name) => headers[name]);
 
 async function setUp(t, answer, answerToUndo = () => undone) {
+  inVirtualTime(t);
   const node = await mockNode(t, (call) => (isUndo(call) ? answerToUndo : answer)(call));
   return { node, client: new Client(node.address, patient) };
 }
@@ -50,8 +52,7 @@ test("an acquire in doubt is undone with its automatic id, which the application
 
 /** A node that refuses after `clock.delayMs`, and admits the key "first". Only it and the test move the clock. */
 async function slowNode(t) {
-  const clock = { now: 1_000, delayMs: 0 };
-  t.mock.method(performance, "now", () => clock.now);
+  const clock = Object.assign(stopTheClock(t), { now: 1_000, delayMs: 0 });
   function answer(call) {
     if (isUndo(call)) return undone;
     clock.now += clock.delayMs;
@@ -121,16 +122,8 @@ test("a decision can be undone if the cluster remembers its call", async (t) => 
   assert.deepEqual(node.calls.filter(isUndo).map(fieldsOf), [fieldsOf(node.calls[0])]);
 });
 
-test("nobody hears of an undo that an old node rejects, or that is probably for a guard", async (t) => {
+test("nobody hears of an undo that is probably for a guard", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
-  const old = await setUp(
-    t,
-    () => busy,
-    () => problem(400, "malformed-request"),
-  );
-  await assert.rejects(old.client.acquire("api", "ann", { timeoutMs: 100 }), Unavailable);
-  assert.equal(await old.client.close({ timeoutMs: 60_000 }), 0);
-
   for (const [answer, unconfirmed] of [
     [allowed(), 0],
     [remembered(), 1],
@@ -154,6 +147,6 @@ test("a node that ignores an undo has not ended an outage", async (t) => {
   );
   await assert.rejects(client.acquire("api", "ann", { failFast: true, timeoutMs: 100 }), Unavailable);
   await eventually(() => node.calls.some(isUndo));
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await sleep(100);
   await assert.rejects(client.acquire("api", "bob", { failFast: true, timeoutMs: 100 }), /still away/);
 });

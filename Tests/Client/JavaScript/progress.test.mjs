@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "./support/helpers.mjs";
+import { eventually, sleep } from "./support/helpers.mjs";
 import { allowed, busy, mockNode, patient, problem, refused } from "./support/mock.mjs";
 import { Client, Unavailable } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const streaming = { onExpiry: "progress" };
 const gone = problem(404, "no-open-reservation");
@@ -15,6 +15,7 @@ const permits = [
 
 /** A client, and a node that answers each step as `answers` says. `steps` leaves out the reservation itself. */
 async function setUp(t, answers = {}) {
+  inVirtualTime(t);
   const usual = allowed({ id: "f1", charged: 1, returned: 0, used: 1, outcome: "undone" });
   const stepOf = (call) => call.line.split("/").at(-1);
   const node = await mockNode(t, (call) => answers[stepOf(call)] ?? usual);

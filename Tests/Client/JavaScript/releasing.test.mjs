@@ -1,7 +1,7 @@
 // When the client lets the cluster forget an automatic id.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collectGarbage, eventually, run, serve } from "./support/helpers.mjs";
+import { collectGarbage, eventually, run, serve, stopTheClock } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, remembered } from "./support/mock.mjs";
 import { Client, entry, express, Releases, rateLimit, rateLimitFetch } from "./support/package.mjs";
 
@@ -9,10 +9,7 @@ const usual = remembered({ id: "f1", returned: 2, outcome: "undone" });
 
 /** The clock moves only by `clock.now`, so no answer is slow by accident. `released` names the calls by their keys. */
 async function setUp(t, answer = () => usual) {
-  const clock = { now: performance.now() };
-  // A mock would keep the stacks of its calls, and so the objects that these tests drop.
-  performance.now = () => clock.now;
-  t.after(() => delete performance.now);
+  const clock = stopTheClock(t);
   const node = await mockNode(t, answer);
   const client = new Client(node.address, patient);
   async function released() {

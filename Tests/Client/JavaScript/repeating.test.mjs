@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { eventually, run } from "./support/helpers.mjs";
+import { eventually, run, sleep } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
 import { Client, ClusterFull, entry, InvalidCall, MillraceError, Unavailable } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const addressesOf = (...nodes) => nodes.map((node) => node.address);
 
@@ -40,6 +41,7 @@ test("what is no verdict is repeated, with the same id and body", async (t) => {
 });
 
 test("a full cluster is named at once, and is no outage", async (t) => {
+  inVirtualTime(t);
   for (const code of ["journal-full", "ids-full"]) {
     const node = await mockNode(t, inTurn(problem(503, code), allowed()));
     const client = new Client([node.address, node.address], patient);
@@ -105,6 +107,7 @@ test("a refusal and a wrong call are not repeated", async (t) => {
 });
 
 test("after the deadline, the error has the id and the reasons, and the pauses have kept attempts few", async (t) => {
+  inVirtualTime(t);
   const node = await mockNode(t, () => busy);
   const error = await new Client(node.address).charge("api", "ann", 1, { timeoutMs: 1_500 }).catch((error) => error);
   assert.ok(error instanceof Unavailable);
@@ -116,6 +119,7 @@ test("after the deadline, the error has the id and the reasons, and the pauses h
 
 for (const [name, failure] of Object.entries({ silent: silence, dead: hangUp, "not ready": busy })) {
   test(`a node that is ${name} gets one call, and then only checks until it is ready`, async (t) => {
+    inVirtualTime(t);
     const [good, bad] = [await mockNode(t), await mockNode(t, () => failure)];
     const client = new Client(addressesOf(good, bad), { ...patient, attemptTimeoutMs: 1_000 });
     await eventually(async () => (await client.acquire("api", "ann")).allowed && bad.checks > 0);
@@ -126,6 +130,7 @@ for (const [name, failure] of Object.entries({ silent: silence, dead: hangUp, "n
 }
 
 test("a silent node leaves time for the next one, however long an attempt may take", async (t) => {
+  inVirtualTime(t);
   const calls = [(client) => client.acquire("api", "ann"), (client) => client.setKeys("api", { ann: { plan: "pro" } })];
   async function check(call) {
     const node = await mockNode(t, inTurn(silence, allowed({ changed: 1 })));
@@ -135,6 +140,7 @@ test("a silent node leaves time for the next one, however long an attempt may ta
 });
 
 test("a node that answers 503 is asked before one that is dead", async (t) => {
+  inVirtualTime(t);
   const [alive, dead] = [await mockNode(t), await mockNode(t, () => hangUp)];
   const client = new Client(addressesOf(alive, dead), patient);
   await eventually(async () => (await client.acquire("api", "ann")) && dead.calls.length > 0);
@@ -144,19 +150,23 @@ test("a node that answers 503 is asked before one that is dead", async (t) => {
 });
 
 test("a silent node is found even if callers abort before their attempts time out", async (t) => {
+  inVirtualTime(t);
   const [good, silent] = [await mockNode(t), await mockNode(t, () => silence)];
   const client = new Client(addressesOf(good, silent), { ...patient, attemptTimeoutMs: 1_000 });
   let successes = 0;
   await eventually(async () => {
-    const decision = await client.acquire("api", "ann", { signal: AbortSignal.timeout(300) }).catch(() => null);
+    const caller = new AbortController();
+    sleep(300).then(() => caller.abort());
+    const decision = await client.acquire("api", "ann", { signal: caller.signal }).catch(() => null);
     successes = decision ? successes + 1 : 0;
     return successes === 5;
   });
 });
 
 test("a call that may wait gets that time on top, and its repeat waits only for the rest", async (t) => {
+  inVirtualTime(t);
   const node = await mockNode(t, async () => {
-    await new Promise((resolve) => setTimeout(resolve, 200));
+    await sleep(200);
     return node.calls.length === 1 ? busy : allowed();
   });
   const client = new Client(node.address, { timeoutMs: 50, attemptTimeoutMs: 50 });

@@ -3,9 +3,11 @@ import { test } from "node:test";
 import { eventually } from "./support/helpers.mjs";
 import { allowed, busy, mockNode, patient, problem, refused } from "./support/mock.mjs";
 import { Client, ClusterFull, Refused, Unavailable } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 /** A client, and a node that answers each step as `answers` says. */
 async function setUp(t, answers = {}) {
+  inVirtualTime(t);
   const usual = { reserve: allowed({ id: "f1" }), charge: { body: { charged: 100 } } };
   const stepOf = (call) => call.line.split("/").at(-1);
   const node = await mockNode(t, (call) => answers[stepOf(call)] ?? usual[stepOf(call)] ?? { body: { returned: 0 } });

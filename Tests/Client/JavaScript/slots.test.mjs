@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "./support/helpers.mjs";
 import { inTurn, mockNode, patient, problem, silence } from "./support/mock.mjs";
 import { Client, Refused, SlotLost } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const lease = (leaseMs) => ({ body: { id: "ab", slot: 0, generation: 7, leaseMs, givenBack: true } });
 const linesOf = (node) => node.calls.map((call) => call.line);
@@ -24,14 +25,16 @@ test("without a free slot, the work does not run", async (t) => {
 
 for (const [name, renewal] of Object.entries({ "is refused": problem(404, "no-slot"), "gets no answer": silence })) {
   test(`if a renewal ${name}, the work is aborted`, async (t) => {
+    inVirtualTime(t);
     const node = await mockNode(t, inTurn(lease(3_000), renewal));
-    const work = (slot) => sleep(60_000, null, { signal: slot.signal });
+    const work = (slot) => once(new EventTarget(), "never", { signal: slot.signal });
     await assert.rejects(new Client(node.address, patient).withSlot("render", "gpu", work), SlotLost);
     assert.equal(linesOf(node)[1], "PUT /v1/slots/ab");
   });
 }
 
 test("renewals and releases need no place", async (t) => {
+  inVirtualTime(t);
   const node = await mockNode(t, ({ line }) => (line.includes("slots") ? lease(3_000) : silence));
   const client = new Client(node.address, { ...patient, maxInFlight: 1 });
   const slot = await client.takeSlot("render", "gpu");
@@ -46,6 +49,7 @@ test("renewals and releases need no place", async (t) => {
 });
 
 test("a silent node leaves time to renew at another one", async (t) => {
+  inVirtualTime(t);
   let renewals = 0;
   const node = await mockNode(t, ({ line }) => (line.startsWith("PUT") && ++renewals === 1 ? silence : lease(6_000)));
   const slot = await new Client([node.address, node.address], patient).takeSlot("render", "gpu");

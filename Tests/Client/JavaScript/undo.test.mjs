@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { eventually, freePort, run } from "./support/helpers.mjs";
+import { eventually, freePort, run, sleep } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
-import { Client, Connections, entry, rateLimitFetch, Unavailable } from "./support/package.mjs";
+import { Client, entry, rateLimitFetch, Unavailable } from "./support/package.mjs";
+import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const undone = { body: { outcome: "undone" } };
 const isUndo = (call) => call.line === "POST /v1/undo";
@@ -11,6 +11,7 @@ const identityOf = (call) => [call.id, call.headers["millrace-attempt"], call.bo
 
 /** A client, and a node with answers for undos and for all other calls. `undos` waits for those in the background. */
 async function setUp(t, answer, answerToUndo = () => undone) {
+  inVirtualTime(t);
   const node = await mockNode(t, (call) => (isUndo(call) ? answerToUndo : answer)(call));
   const client = new Client(node.address, { ...patient, exactlyOnce: true });
   async function undos() {
@@ -74,21 +75,11 @@ test("what cannot have counted is not undone, nor is a charge", async (t) => {
   await assert.rejects(client.charge("api", "ann", 5, { timeoutMs: 100 }), Unavailable);
   assert.deepEqual(await undos(), []);
   assert.ok(node.calls.every((call) => call.body.cost === 0 || !call.headers["millrace-attempt"]));
+});
 
-  const nowhere = `127.0.0.1:${await freePort()}`;
-  const withADeadNode = new Client(
-    [
-      nowhere,
-      (
-        await setUp(
-          t,
-          () => refused,
-          () => busy,
-        )
-      ).node.address,
-    ],
-    patient,
-  );
+test("an attempt whose connection is refused needs no undo", async (t) => {
+  const node = await mockNode(t, (call) => (isUndo(call) ? busy : refused));
+  const withADeadNode = new Client([`127.0.0.1:${await freePort()}`, node.address], patient);
   for (const _ of [1, 2]) await withADeadNode.reserve("api", "ann", 5);
   assert.equal(await withADeadNode.close({ timeoutMs: 1 }), 0);
 });
@@ -122,36 +113,42 @@ test("10,000 undos can wait, one of them probes, and the next is dropped with a 
   let isBack = false;
   let probes = 0;
   const confirmed = new Set();
-  const { send } = Connections.prototype;
-  t.after(() => Object.assign(Connections.prototype, { send }));
-  const respond = ({ status = 200, body }) => ({ status, headers: new Headers(), text: JSON.stringify(body) });
-  // This stands in for a node, since so many real requests would take long.
-  const address = `127.0.0.1:${await freePort()}`;
-  Connections.prototype.send = async (url, { path, headers, body }) => {
-    // The clients of earlier tests still repeat their undos.
-    if (url.host !== address) return respond(undone);
-    if (path.endsWith("/acquire")) return respond(allowed());
-    if (isBack && path.endsWith("/batch")) {
-      const { calls } = JSON.parse(new TextDecoder().decode(body));
-      for (const call of calls) confirmed.add(call.idempotencyKey);
-      return respond({ body: { answers: calls.map(() => ({ status: 200, ...undone.body })) } });
-    }
-    if (isBack) return confirmed.add(headers["Idempotency-Key"]) && respond(undone);
-    probes++;
-    return respond(busy);
-  };
-  const client = new Client(address, patient);
+  const { client } = await setUp(
+    t,
+    () => allowed(),
+    ({ id }) => (isBack ? confirmed.add(id) && undone : ++probes && busy),
+  );
   const limit = rateLimitFetch(client, { rule: "api", key: () => "ann", countIf: () => false });
-  const request = new Request("http://a.test");
-  for (let i = 0; i < 10_000; i++) await limit(request, () => new Response());
+  const requests = Array.from({ length: 100 }, () => new Request("http://a.test"));
+  const visit = (request) => limit(request, () => new Response());
+  for (let i = 0; i < 100; i++) await Promise.all(requests.map(visit));
   assert.equal(warn.mock.callCount(), 0);
-  await limit(request, () => new Response());
+  await visit(requests[0]);
   assert.match(warn.mock.calls[0].arguments[0], /10000 undos wait/);
   assert.equal(await client.close({ timeoutMs: 100 }), 10_000);
   assert.match(warn.mock.calls[1].arguments[0], /no node has confirmed 10000/);
   assert.ok(probes < 100, `${probes} probes`);
   isBack = true;
   assert.deepEqual([await client.close({ timeoutMs: 60_000 }), confirmed.size], [0, 10_000]);
+});
+
+test("requests that fail do not outrun their undos", async (t) => {
+  const billed = new Set();
+  const { client } = await setUp(
+    t,
+    ({ id }) => billed.add(id) && allowed(),
+    ({ id }) => billed.delete(id) && undone,
+  );
+  const limit = rateLimitFetch(client, { rule: "api", key: () => "ann", countIf: (status) => status < 500 });
+  const fail = async () => {
+    const request = new Request("http://a.test");
+    for (let i = 0; i < 14; i++) {
+      assert.equal((await limit(request, () => new Response(null, { status: 500 }))).status, 500);
+    }
+  };
+  await Promise.all(Array.from({ length: 1_000 }, fail));
+  await client.close();
+  assert.equal(billed.size, 0);
 });
 
 test("closing goes on beyond three seconds while undos are confirmed", async (t) => {
@@ -164,18 +161,30 @@ test("closing goes on beyond three seconds while undos are confirmed", async (t)
   assert.equal(await client.close(), 0);
 });
 
-test("a process that ends repeats its undos for a moment, but does not outwait silent nodes", async (t) => {
-  async function undosOfAProcess(answer) {
-    const { node } = await setUp(t, () => silence, answer);
-    const script = `
-      import { Client } from "${entry}";
-      const client = new Client(Array(3).fill("${node.address}"), { exactlyOnce: true, timeoutMs: 1_000 });
-      await Promise.allSettled(Array.from({ length: 3 }, () => client.acquire("api", "ann")));`;
-    await run(process.execPath, ["--input-type=module", "-e", script]);
-    return node.calls.filter(isUndo).length;
-  }
-  const [repeated, unanswered] = await Promise.all([inTurn(busy, undone), () => silence].map(undosOfAProcess));
-  assert.ok(repeated === 4 && unanswered > 0, `${repeated} and ${unanswered} undos`);
+/** Runs a process whose three calls get no answer, and returns the node. */
+async function nodeOfAProcessThatEnds(t, answerToUndo, lastLine = "") {
+  const node = await mockNode(t, (call) => (isUndo(call) ? answerToUndo(call) : silence));
+  const script = `
+    import { Client } from "${entry}";
+    const client = new Client(Array(3).fill("${node.address}"), { exactlyOnce: true, timeoutMs: 100, attemptTimeoutMs: 500 });
+    await Promise.allSettled(Array.from({ length: 3 }, () => client.acquire("api", "ann")));
+    ${lastLine}`;
+  await run(process.execPath, ["--input-type=module", "-e", script]);
+  return node;
+}
+
+test("a process that ends repeats its undos for a moment", async (t) => {
+  const confirmed = new Set();
+  const answer = inTurn(busy, undone);
+  const confirm = (call) => (answer(call) === busy ? busy : confirmed.add(call.id) && undone);
+  // With this clock, the moment lasts however busy the machine is.
+  await nodeOfAProcessThatEnds(t, confirm, "performance.now = () => 0;");
+  assert.equal(confirmed.size, 3);
+});
+
+test("a process that ends sends its undos, but does not outwait silent nodes", async (t) => {
+  const node = await nodeOfAProcessThatEnds(t, () => silence);
+  await eventually(() => node.calls.some(isUndo));
 });
 
 test("a decision undoes its call as it was made, and stays plain data", async (t) => {

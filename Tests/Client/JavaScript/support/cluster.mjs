@@ -1,7 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { eventually, freePort, run, temporaryFolder } from "./helpers.mjs";
 import { root } from "./package.mjs";
 
@@ -33,6 +36,8 @@ export class Cluster {
     if (rules) {
       writeFileSync(join(cluster.folder, "rules.yaml"), rules);
       await cluster.command("rules", "apply", "-f", "rules.yaml");
+      // A follower learns of the rules a moment later.
+      await cluster.#allAnswer(`/v1/rules/${/name: (\w+)/.exec(rules)[1]}`);
     }
     return cluster;
   }
@@ -51,14 +56,37 @@ export class Cluster {
     await this.ready();
   }
 
-  async ready() {
+  ready() {
+    return this.#allAnswer("/readyz");
+  }
+
+  async #allAnswer(path) {
     for (const [i, address] of this.addresses.entries()) {
-      const url = this.ca ? ["--cacert", "ca.pem", `https://${address}/readyz`] : [`${address}/readyz`];
       await eventually(() => {
         if (this.#processes[i].exitCode !== null) throw new Error(readFileSync(join(this.folder, `log-${i}`), "utf8"));
-        return run("curl", ["-sf", "-m", "5", "--noproxy", "*", ...url], { cwd: this.folder }).catch(() => false);
-      }, `${address} is ready`);
+        return this.#get(address, path);
+      }, `${address} answers ${path}`);
     }
+  }
+
+  /** The body of a success. */
+  async #get(address, path) {
+    const headers = this.tokens ? { Authorization: `Bearer ${this.tokens.admin}` } : {};
+    const [scheme, { get }] = this.ca ? ["https", https] : ["http", http];
+    const options = { ca: this.ca, headers, agent: false, signal: AbortSignal.timeout(5_000) };
+    return once(get(`${scheme}://${address}${path}`, options), "response")
+      .then(([response]) => text(response).then((body) => (response.statusCode === 200 ? body : undefined)))
+      .catch(() => undefined);
+  }
+
+  /** The index of the node that leads. */
+  async leader() {
+    let leader;
+    await eventually(async () => {
+      leader = JSON.parse((await this.#get(this.addresses[0], "/v1/members")) ?? "{}").leader;
+      return leader;
+    }, "a node leads");
+    return leader - 1;
   }
 
   signal(index, name) {

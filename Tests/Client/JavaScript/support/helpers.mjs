@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -18,12 +17,24 @@ export async function run(program, words, options) {
   }
 }
 
+/** Unlike the function of `node:timers`, it also follows virtual time. */
+export const sleep = (ms, value) => new Promise((resolve) => setTimeout(() => resolve(value), ms));
+
 export async function eventually(condition, what = String(condition)) {
   const deadline = performance.now() + 60_000;
   while (!(await condition())) {
     if (performance.now() > deadline) throw new Error(`this never happened: ${what}`);
     await sleep(20);
   }
+}
+
+/** Until the test ends, `performance.now` returns `clock.now`. So no answer is slow, however busy the machine is. */
+export function stopTheClock(t) {
+  const clock = { now: performance.now() };
+  // A mock would keep the stack of each reading, and so the objects that a test drops.
+  performance.now = () => clock.now;
+  t.after(() => delete performance.now);
+  return clock;
 }
 
 /** Runs a major collection, and waits for its finalizers. */

@@ -1,6 +1,7 @@
 import { text } from "node:stream/consumers";
 import { serve } from "./helpers.mjs";
 import { SlowRefusals } from "./package.mjs";
+import { connectInMemory, isTimeVirtual } from "./virtual-time.mjs";
 
 const { needsUndo } = SlowRefusals.prototype;
 
@@ -62,25 +63,44 @@ export async function mockNode(t, answer = () => allowed(), { mayBeSlow = false 
     const answers = each.map(({ status = 200, headers, body }) => ({ ...body, status, headers }));
     return each.find(({ body }) => typeof body !== "object") ?? { body: { answers } };
   }
-  node.address = await serve(t, async (request, response) => {
-    const sent = await text(request).catch(() => "");
-    const call = {
-      line: `${request.method} ${request.url}`,
-      id: request.headers["idempotency-key"],
-      headers: request.headers,
-      body: sent ? JSON.parse(sent) : undefined,
-      port: request.socket.remotePort,
-    };
-    response.on("close", () => Object.assign(call, { isClosed: true }));
+  async function respond(call) {
     const { status = 200, headers, body, hangsUp } = await answerTo(call);
-    if (hangsUp) request.socket.destroy();
-    else
-      response
-        .writeHead(status, { ...node.headers, ...headers })
-        .end(typeof body === "string" ? body : JSON.stringify(body));
-  });
+    if (hangsUp) return undefined;
+    return {
+      status,
+      headers: { ...node.headers, ...headers },
+      text: typeof body === "string" ? body : JSON.stringify(body),
+    };
+  }
+  node.address = isTimeVirtual() ? connectInMemory(inMemory(respond)) : await serve(t, overHTTP(respond));
   return node;
 }
+
+const callOf = ({ method, path, headers }, sent) => ({
+  line: `${method} ${path}`,
+  id: headers["idempotency-key"],
+  headers,
+  body: sent ? JSON.parse(sent) : undefined,
+});
+
+const overHTTP = (respond) => async (request, response) => {
+  const { method, url: path, headers, socket } = request;
+  const call = callOf({ method, path, headers }, await text(request).catch(() => ""));
+  call.port = socket.remotePort;
+  response.on("close", () => Object.assign(call, { isClosed: true }));
+  const reply = await respond(call);
+  if (reply) response.writeHead(reply.status, reply.headers).end(reply.text);
+  else socket.destroy();
+};
+
+const inMemory = (respond) => async (request) => {
+  const headers = Object.fromEntries(
+    Object.entries(request.headers).map(([name, value]) => [name.toLowerCase(), value]),
+  );
+  const reply = await respond(callOf({ ...request, headers }, new TextDecoder().decode(request.body)));
+  if (!reply) throw new Error("socket hang up");
+  return { ...reply, headers: new Headers(reply.headers) };
+};
 
 /** Gives these answers one after the other, and then repeats the last. */
 export const inTurn =

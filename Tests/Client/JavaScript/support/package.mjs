@@ -6,6 +6,7 @@ export * from "../../../../Sources/Client/JavaScript/src/index.js";
 export { Releases } from "../../../../Sources/Client/JavaScript/src/releases.js";
 export { SlowRefusals } from "../../../../Sources/Client/JavaScript/src/slow-refusals.js";
 export { cluster as testCluster } from "../../../../Sources/Client/JavaScript/src/testing.js";
+export { Transport } from "../../../../Sources/Client/JavaScript/src/transport.js";
 
 export const root = fileURLToPath(new URL("../../../../", import.meta.url));
 export const entry = new URL("../../../../Sources/Client/JavaScript/src/index.js", import.meta.url).href;

@@ -3,7 +3,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../support/cluster.mjs";
 import { all, eventually, serve } from "../support/helpers.mjs";
-import { Client, Connections, express, rateLimit } from "../support/package.mjs";
+import { Client, express, rateLimit, Transport } from "../support/package.mjs";
 
 let cluster;
 before(async () => {
@@ -62,14 +62,13 @@ test("through a kill, a pause and a restart of all nodes, the export equals the 
   }
 
   await during([acquire, acquire, charge, reserve, reserve, visit], async (progress) => {
-    const leader = async () => (await (await fetch(`http://${cluster.addresses[0]}/v1/members`)).json()).leader - 1;
     await progress();
-    const killed = Math.max(0, await leader());
+    const killed = await cluster.leader();
     await cluster.kill(killed);
     await progress();
     await cluster.restart(killed);
 
-    const paused = Math.max(0, await leader());
+    const paused = await cluster.leader();
     cluster.signal(paused, "SIGSTOP");
     await progress();
     cluster.signal(paused, "SIGCONT");
@@ -85,47 +84,58 @@ test("through a kill, a pause and a restart of all nodes, the export equals the 
   assert.deepEqual(usedByKey(JSON.parse(await cluster.command("usage", "api", "--json")).usage), counts);
 });
 
-test("a reader gets each notice once while nodes are killed and paused", async () => {
-  const client = new Client(cluster.addresses, { exactlyOnce: true, timeoutMs: 120_000 });
-  const notices = client.notices({ rule: "noticed" });
-  async function expectNoticeAfter(key, fault) {
-    const waiting = notices.next();
-    await sleep(200);
-    await fault();
-    await client.acquire("noticed", key, { cost: 80 });
-    assert.equal((await waiting).value.key, key);
-  }
+/**
+ * Sends a signal to the node of the next request that `matches`, so that a call is sure to meet the fault. Only that
+ * node's requests time out soon. The result counts the POST requests that it gets from then on.
+ */
+function strikeAtNext(t, matches, signal) {
+  const victim = { index: undefined, posts: 0 };
+  const { send } = Transport.prototype;
+  const { mock } = t.mock.method(Transport.prototype, "send", function (url, request, timeoutMs, abort) {
+    const index = cluster.addresses.indexOf(url.host);
+    if (victim.index === undefined && matches(request)) {
+      victim.index = index;
+      victim.struck = signal === "SIGKILL" ? cluster.kill(index) : cluster.signal(index, signal);
+    }
+    if (index !== victim.index) return send.call(this, url, request, timeoutMs, abort);
+    if (request.method === "POST") victim.posts++;
+    return send.call(this, url, { ...request, waitMs: 0 }, 500, abort);
+  });
+  victim.heal = async () => {
+    mock.restore();
+    await victim.struck;
+    if (signal === "SIGKILL") await cluster.restart(victim.index);
+    else cluster.signal(victim.index, "SIGCONT");
+  };
+  return victim;
+}
 
-  for (const node of [0, 1, 2]) {
-    await expectNoticeAfter(`without-${node}`, () => cluster.kill(node));
-    await cluster.restart(node);
+test("a reader gets each notice once while the nodes that it waits at are killed and paused", async (t) => {
+  const [reader, caller] = [1, 2].map(() => new Client(cluster.addresses, { timeoutMs: 120_000 }));
+  const notices = reader.notices({ rule: "noticed" });
+  for (const [i, signal] of ["SIGKILL", "SIGKILL", "SIGKILL", "SIGSTOP"].entries()) {
+    const victim = strikeAtNext(t, (request) => request.waitMs > 0, signal);
+    const waiting = notices.next();
+    await eventually(() => victim.index !== undefined);
+    await caller.acquire("noticed", `key-${i}`, { cost: 80 });
+    assert.equal((await waiting).value.key, `key-${i}`);
+    await victim.heal();
   }
-  await expectNoticeAfter("paused", () => cluster.signal(0, "SIGSTOP"));
-  cluster.signal(0, "SIGCONT");
   await notices.return();
 });
 
 for (const [name, signal] of Object.entries({ "falls silent": "SIGSTOP", dies: "SIGKILL" })) {
   test(`after a node ${name}, only the calls in flight have an attempt there`, async (t) => {
     await cluster.ready();
-    const client = new Client(cluster.addresses, { timeoutMs: 120_000 });
-    const { send } = Connections.prototype;
-    let failures = 0;
-    t.mock.method(Connections.prototype, "send", function (url, request, signal) {
-      const response = send.call(this, url, request, signal);
-      if (url.host === cluster.addresses[2] && request.method === "POST") response.catch(() => failures++);
-      return response;
-    });
-    // Lone calls under a meter go to the leader, and might never meet this node.
+    const client = new Client(cluster.addresses, { timeoutMs: 120_000, attemptTimeoutMs: 40_000 });
     const callers = Array(4).fill(() => client.acquire("guard", name));
+    let victim;
     await during(callers, async (progress) => {
       await progress();
-      failures = 0;
-      cluster.signal(2, signal);
-      await eventually(async () => failures > 0);
+      victim = strikeAtNext(t, (request) => request.method === "POST", signal);
       await progress(40);
     });
-    cluster.signal(2, "SIGCONT");
-    assert.ok(failures <= callers.length, `${failures} attempts failed`);
+    await victim.heal();
+    assert.ok(victim.posts > 0 && victim.posts <= callers.length, `${victim.posts} attempts`);
   });
 }

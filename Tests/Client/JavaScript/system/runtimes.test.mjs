@@ -33,6 +33,7 @@ for (const runtime of Object.keys(runtimes)) {
     const node = await mockNode(t, () => remembered());
     const program = `
       const client = new Client("${node.address}", ${JSON.stringify(patient)});
+      performance.now = () => 1; // Only the id of a prompt answer is released.
       for (let i = 0; i < 20; i++) await client.acquire("api", "ann");
       globalThis.Bun ? Bun.gc(true) : gc();
       await new Promise((resolve) => setTimeout(resolve, 100));

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Cluster } from "../support/cluster.mjs";
-import { all } from "../support/helpers.mjs";
-import { Client } from "../support/package.mjs";
+import { all, stopTheClock } from "../support/helpers.mjs";
+import { patient } from "../support/mock.mjs";
+import { Client, Transport } from "../support/package.mjs";
 
 let cluster;
 before(async () => {
@@ -27,23 +28,38 @@ test("a missing or unknown token is a wrong call", async () => {
   }
 });
 
-test("only the client that was given the authority trusts it", async () => {
+/** Lets a call's time run out as soon as one of its attempts has failed. */
+function giveUpAtAFailure(t) {
+  const clock = stopTheClock(t);
+  const { send } = Transport.prototype;
+  t.mock.method(Transport.prototype, "send", function (...request) {
+    const response = send.apply(this, request);
+    response.catch(() => (clock.now += patient.timeoutMs));
+    return response;
+  });
+}
+
+test("only the client that was given the authority trusts it", async (t) => {
   await clientWith(cluster.tokens.decide).acquire("api", "ann");
+  giveUpAtAFailure(t);
   const urls = cluster.addresses.map((address) => `https://${address}`);
-  const ask = (ca) => new Client(urls, { token: cluster.tokens.decide, ca, timeoutMs: 2_000 }).acquire("api", "ann");
-  const untrusted = { name: "Unavailable", message: /certificate/ };
-  await Promise.all([undefined, cluster.otherCA].map((ca) => assert.rejects(ask(ca), untrusted)));
+  for (const ca of [undefined, cluster.otherCA]) {
+    const asking = new Client(urls, { ...patient, token: cluster.tokens.decide, ca }).keyState("api", "ann");
+    await assert.rejects(asking, { name: "Unavailable", message: /certificate/ });
+  }
 });
 
-test("a client without the authority is told that the nodes may speak TLS", async () => {
-  const asking = new Client(cluster.addresses, { timeoutMs: 2_000 }).acquire("api", "ann");
+test("a client without the authority is told that the nodes may speak TLS", async (t) => {
+  giveUpAtAFailure(t);
+  const asking = new Client(cluster.addresses, patient).keyState("api", "ann");
   await assert.rejects(asking, { name: "Unavailable", message: /speaks TLS, set 'ca'/ });
 });
 
 test("calls go on when a node dies", async () => {
   const client = clientWith(cluster.tokens.decide);
   for (let i = 0; i < 12; i++) {
-    if (i === 6) await cluster.kill(1);
+    // These calls go to the leader.
+    if (i === 6) await cluster.kill(await cluster.leader());
     await client.charge("api", "bob", 1);
   }
   assert.equal((await client.keyState("api", "bob")).limits[0].used, 12);

@@ -1,4 +1,4 @@
-// The cases that the middlewares for Python and Swift pass too, in Express and with `Request`, against real nodes.
+// The cases that the middlewares for Python and Swift pass too, in Express and with `Request`, against a real node.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -7,12 +7,21 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
-import { Cluster } from "../support/cluster.mjs";
-import { all, eventually } from "../support/helpers.mjs";
+import { all, temporaryFolder } from "../support/helpers.mjs";
 import { busy, mockNode, patient } from "../support/mock.mjs";
-import { Client, EXEMPT, express, InvalidCall, rateLimit, rateLimitFetch, root } from "../support/package.mjs";
+import {
+  Client,
+  EXEMPT,
+  express,
+  InvalidCall,
+  rateLimit,
+  rateLimitFetch,
+  root,
+  testCluster,
+} from "../support/package.mjs";
 
 const table = JSON.parse(readFileSync(join(root, "Tests/Client/middleware-cases.json"), "utf8"));
+const socketPath = join(temporaryFolder(), "socket");
 const judges = { below500: (status) => status < 500, only401: (status) => status === 401 };
 
 const expanded = (value) => value?.replace(/^(.)\*(\d+)$/, (_, character, count) => character.repeat(count));
@@ -69,7 +78,6 @@ const kinds = {
         error = found;
         next(found);
       });
-      const socketPath = join(cluster.folder, "socket");
       const servers = [createServer(app).listen(0, "127.0.0.1"), createServer(app).listen(socketPath)];
       await Promise.all(servers.map((server) => once(server, "listening")));
       for (const server of servers) t.after(() => server.close().closeAllConnections());
@@ -135,12 +143,9 @@ before(async () => {
       })),
     ),
   );
-  cluster = await Cluster.start({ rules: JSON.stringify({ rules }) });
-  for (const address of cluster.addresses) {
-    await eventually(async () => (await fetch(`http://${address}/v1/rules/${rules[0].name}`)).ok);
-  }
+  cluster = await testCluster({ rules: { rules }, date: "2027-01-10" });
 });
-after(() => cluster?.stop());
+after(() => cluster?.close());
 
 async function billOf(reader, shared, prefix) {
   const bill = {};

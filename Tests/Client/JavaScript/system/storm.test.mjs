@@ -3,16 +3,15 @@ import { connect, createServer } from "node:net";
 import { after, before, test } from "node:test";
 import { Cluster } from "../support/cluster.mjs";
 import { all, eventually, freePort, serve } from "../support/helpers.mjs";
-import { Client, Connections, express, rateLimit } from "../support/package.mjs";
+import { Client, Connections, express, rateLimit, testCluster } from "../support/package.mjs";
 
-const rules = "rules: [{name: api, quota: 100000000/1000d}]";
 let cluster;
 before(async () => {
-  cluster = await Cluster.start({ rules });
+  cluster = await testCluster({ rules: { rules: [{ name: "api", quota: "100000000/1000d" }] } });
 });
-after(() => cluster?.stop());
+after(() => cluster?.close());
 
-/** A busy machine needs long for all calls. They have no ids, so that every needless repeat shows on the bill. */
+/** A busy machine needs long for all calls. */
 const newClient = (options) =>
   new Client(cluster.addresses, { timeoutMs: 240_000, attemptTimeoutMs: 10_000, ...options });
 const billOf = async (prefix) =>
@@ -37,7 +36,7 @@ test("an overloaded client is billed only for the calls that it has admitted", a
 });
 
 test("behind one address, calls leave a node that is cut off; without another, visitors pass until it is back", async (t) => {
-  const other = await Cluster.start({ rules });
+  const other = await Cluster.start({ rules: "rules: [{name: api, quota: 100000000/1000d}]" });
   t.after(() => other.stop());
   let target = other.addresses[0];
   const balancer = createServer((socket) => {
@@ -94,6 +93,6 @@ test("real nodes take an idempotency key in a batch for the one that a lone call
   const joined = await atOnce(ids.length, call);
   assert.ok(joined.every((decision) => decision.replayed));
   assert.deepEqual(joined.map(factsOf), alone.map(factsOf));
-  assert.deepEqual(new Set(mock.calls.map((sent) => sent.arguments[1].path)), new Set(["/v1/batch"]));
+  assert.equal(JSON.parse((await mock.calls[0].result).text).answers.length, ids.length);
   assert.equal(await billOf("same-"), ids.length);
 });

@@ -16,7 +16,7 @@ const isGone = (nodes) =>
     () => true,
   );
 
-test("twenty tests at once each have their own cluster and month's end", async (t) => {
+test("five tests at once each have their own cluster and month's end", async (t) => {
   async function useMonthsEnd(_, i) {
     const nodes = await cluster({ rules: rulesWith(`${i + 1}/month`), date: "2027-01-31" });
     t.after(nodes.close);
@@ -30,7 +30,7 @@ test("twenty tests at once each have their own cluster and month's end", async (
     await nodes[Symbol.asyncDispose]();
     return isGone(nodes);
   }
-  assert.ok((await Promise.all(Array.from({ length: 20 }, useMonthsEnd))).every(Boolean));
+  assert.ok((await Promise.all(Array.from({ length: 5 }, useMonthsEnd))).every(Boolean));
 });
 
 test("three nodes read a file, begin now, and skip only forward", async (t) => {

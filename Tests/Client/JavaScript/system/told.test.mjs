@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../support/cluster.mjs";
-import { all, collectGarbage, eventually, serve } from "../support/helpers.mjs";
+import { all, collectGarbage, eventually, serve, stopTheClock } from "../support/helpers.mjs";
 import { Client, express, Refused, rateLimit, Unavailable } from "../support/package.mjs";
 import { delayingProxy } from "../support/proxy.mjs";
 
@@ -116,15 +116,13 @@ test("with no setting, through stops, a kill, a cut and repeats, each row equals
     for (const node of nodes) cluster.signal(node, "SIGCONT");
     await allAreServed();
   }
-  const leader = async () =>
-    Math.max(1, (await (await fetch(`http://${cluster.addresses[0]}/v1/members`)).json()).leader ?? 1) - 1;
 
   await allAreServed();
   // The application loses the leader while a follower stands still.
-  const first = await leader();
+  const first = await cluster.leader();
   proxies[first].isCut = true;
   await Promise.all([stop((first + 1) % 3), sleep(3_000).then(() => (proxies[first].isCut = false))]);
-  const killed = await leader();
+  const killed = await cluster.leader();
   await cluster.kill(killed);
   await allAreServed();
   await cluster.restart(killed);
@@ -141,6 +139,14 @@ test("with no setting, through stops, a kill, a cut and repeats, each row equals
     assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
     await eventually(() => proxies.every((proxy) => proxy.open === 0));
   }
+  // Only the ids of prompt answers are released, and on a busy machine there may have been none so far.
+  await eventually(async () => {
+    stopTheClock(t);
+    await client.withReservation("brief", "brief", 1, () => {});
+    await client.close({ timeoutMs: 60_000 });
+    delete performance.now;
+    return proxies.some((proxy) => proxy.released > 0);
+  });
 
   const reader = new Client(cluster.addresses, { timeoutMs: 60_000 });
   const rows = await Promise.all(["api", "llm", "brief"].map((rule) => all(reader.usage(rule))));

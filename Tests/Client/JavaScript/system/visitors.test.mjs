@@ -5,24 +5,23 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
-import { Cluster } from "../support/cluster.mjs";
 import { all, eventually, freePort, run, serve, temporaryFolder } from "../support/helpers.mjs";
-import { addressKey, Client, express, rateLimit } from "../support/package.mjs";
+import { addressKey, express, rateLimit, testCluster } from "../support/package.mjs";
 
-const rules = `
-rules:
-  - {name: spelt, quota: 100/1000d}
-  - {name: proxied, quota: 2/1000d}
-  - {name: browsed, quota: 4/1000d}
-  - {name: delayed, rate: 1/4s, burst: 1, onLimit: {delay: 60s}}
-  - {name: both, rate: 100/s, quota: 1/day}`;
+const rules = [
+  { name: "spelt", quota: "100/1000d" },
+  { name: "proxied", quota: "2/1000d" },
+  { name: "browsed", quota: "4/1000d" },
+  { name: "delayed", rate: "1/2s", burst: 1, onLimit: { delay: "60s" } },
+  { name: "both", rate: "100/s", quota: "1/day" },
+];
 let cluster;
 let client;
 before(async () => {
-  cluster = await Cluster.start({ rules });
-  client = new Client(cluster.addresses, { timeoutMs: 60_000, exactlyOnce: true });
+  cluster = await testCluster({ rules: { rules }, date: "2027-01-10" });
+  client = cluster.client({ timeoutMs: 60_000, exactlyOnce: true });
 });
-after(() => cluster?.stop());
+after(() => cluster?.close());
 
 const billOf = async (rule) => Object.fromEntries((await all(client.usage(rule))).map((row) => [row.key, row.used]));
 
@@ -58,7 +57,7 @@ test("a refusal names the policy that the node names", async (t) => {
 });
 
 test("a request waits for the turn that its rule gives it", async (t) => {
-  const limit = rateLimit(client, { rule: "delayed", key: (request) => request.path, timeoutMs: 3_000 });
+  const limit = rateLimit(client, { rule: "delayed", key: (request) => request.path });
   const address = await serve(
     t,
     express().use(limit, (_, response) => response.end()),
