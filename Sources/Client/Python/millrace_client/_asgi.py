@@ -11,7 +11,7 @@ from ._admission import Admission, undo_all, undoing_on_error
 from ._asyncio import AsyncClient
 from ._blocking import Client
 from ._calls import Permit, Priority
-from ._errors import InvalidCall
+from ._errors import InvalidCall, log
 from ._gate import Exempt, Gate, Labels
 from ._hang_up import Listener, Message, Receive
 from ._responses import Rejection, problem, with_limit
@@ -35,7 +35,8 @@ class ASGIMiddleware(Gate):
     application finds the decision in `scope["millrace.decision"]`. With `wait`, a visitor who hangs up gives up the
     turn. For `count_if`, a request that is cancelled before the first chunk of its response has the status 504.
 
-    When the server shuts down, the middleware closes its client, so that pending undos reach the cluster.
+    When the server shuts down, the middleware closes its client, so that open streams are billed and pending undos
+    reach the cluster. It does so even if the application rejects the lifespan, as Django does.
     """
 
     app: Callable[[Scope, Receive, Send], Awaitable[None]]
@@ -91,12 +92,31 @@ class ASGIMiddleware(Gate):
             return await (self._serve(outcome, scope, receive, send) if outcome else self.app(scope, receive, send))
 
     async def _live(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """If the application takes no part in the lifespan, as Django does, this answers in its place."""
+        takes_part = False
+
+        async def receive_noting() -> Message:
+            nonlocal takes_part
+            takes_part = True
+            return await receive()
+
         async def send_when_closed(message: Message) -> None:
+            nonlocal takes_part
+            takes_part = True
             if message["type"].startswith("lifespan.shutdown."):  # After this, uvicorn exits without `atexit`.
                 await self.client.aclose()
             await send(message)
 
-        await self.app(scope, receive, send_when_closed)
+        try:
+            await self.app(scope, receive_noting, send_when_closed)
+        except Exception as error:
+            if takes_part:
+                raise
+            log.info("the application has rejected the lifespan, so the middleware answers it: %r", error)
+        if not takes_part:
+            for event in ("lifespan.startup", "lifespan.shutdown"):
+                await receive()
+                await send_when_closed({"type": f"{event}.complete"})
 
     async def _serve(self, admission: Admission, scope: Scope, receive: Receive, send: Send) -> None:
         has_status = has_begun = False
