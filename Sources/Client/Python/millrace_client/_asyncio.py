@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
@@ -13,7 +12,9 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, overload
 from ._answers import Settlement
 from ._asyncio_driver import Driver
 from ._calls import Calls
+from ._credentials import Trust
 from ._places import Bound
+from ._regrets import Regrets
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
 from ._signatures import describe, entry_of, result_of
@@ -51,6 +52,9 @@ class AsyncReservation(BaseReservation):
 
     commit.__doc__ = Hold.commit.__doc__
     cancel.__doc__ = Hold.cancel.__doc__
+
+    def _drop(self) -> None:
+        self._hold.drop()
 
     async def __aenter__(self) -> Self:
         self._hold.require()
@@ -118,8 +122,12 @@ def _call(
     call: Callable[Concatenate[Calls, P], Steps[T]], *, must_finish: bool = False
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     async def method(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        steps = call(self._calls, *args, **kwargs)
-        return await (self._driver.finish(steps) if must_finish else self._driver.run(steps))
+        steps, regrets = call(self._calls, *args, **kwargs), Regrets()
+        try:
+            return await (self._driver.finish(steps) if must_finish else self._driver.run(steps, regrets))
+        except BaseException as error:
+            regrets.act_on(error)
+            raise
 
     describe(method, call, "AsyncClient", result_of(call))
     return method
@@ -127,14 +135,24 @@ def _call(
 
 def _block(
     call: Callable[Concatenate[Calls, P], Steps[S]],
-    run: Callable[[Driver, Steps[S]], Coroutine[Any, Any, S]],
     wrap: Callable[[Driver, S], Block],
+    drop: Callable[[Block], None] | None = None,
 ) -> Callable[Concatenate[AsyncClient, P], Pending[Block]]:
+    """With `drop`, the call goes on if its task is cancelled, and that function gets the result."""
+
     async def take(driver: Driver, steps: Steps[S]) -> Block:
-        return wrap(driver, await run(driver, steps))
+        regrets = Regrets()
+        try:
+            return wrap(driver, await driver.run(steps, regrets))
+        except BaseException as error:
+            regrets.act_on(error)
+            raise
+
+    async def begin(driver: Driver, steps: Steps[S]) -> Block:
+        return await (driver.detach(take(driver, steps), drop) if drop else take(driver, steps))
 
     def method(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> Pending[Block]:
-        return Pending(take(self._driver, call(self._calls, *args, **kwargs)))
+        return Pending(begin(self._driver, call(self._calls, *args, **kwargs)))
 
     describe(method, call, "AsyncClient", GenericAlias(Pending, wrap))
     return method
@@ -163,12 +181,12 @@ class AsyncClient(BaseClient):
 
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
-    reserve = _block(Calls.reserve, Driver.reserve, AsyncReservation)
-    reserve_all = _block(Calls.reserve_all, Driver.reserve, AsyncReservation)
+    reserve = _block(Calls.reserve, AsyncReservation, AsyncReservation._drop)
+    reserve_all = _block(Calls.reserve_all, AsyncReservation, AsyncReservation._drop)
     charge = _call(Calls.charge, must_finish=True)
     charge_all = _call(Calls.charge_all, must_finish=True)
     refund = _call(Calls.refund, must_finish=True)
-    take_slot = _block(Calls.take_slot, Driver.run, AsyncSlot)
+    take_slot = _block(Calls.take_slot, AsyncSlot)
     key_state = _call(Calls.key_state)
     set_key = _call(Calls.set_key)
     set_keys = _call(Calls.set_keys)
@@ -183,7 +201,7 @@ class AsyncClient(BaseClient):
     journal = _call(Calls.journal)
     acknowledge_journal = _call(Calls.acknowledge_journal)
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def _open(self, tls: Trust | None, bound: Bound) -> None:
         self._driver = Driver(tls, bound)
 
     async def aclose(self) -> None:

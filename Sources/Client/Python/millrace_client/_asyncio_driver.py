@@ -1,7 +1,6 @@
 """Performs steps in the running event loop."""
 
 import asyncio
-import ssl
 import weakref
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -9,10 +8,11 @@ from typing import Any, cast
 
 from ._asyncio_joiner import TaskJoiner
 from ._asyncio_pool import Pool
+from ._credentials import Trust
 from ._http import MAXIMUM_IDLE_SECONDS
 from ._places import Bound, Places, Room
-from ._reservation import Hold
-from ._steps import Attempt, AwaitPlace, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+from ._regrets import Regrets
+from ._steps import Attempt, AwaitPlace, GiveBack, IfInterrupted, Send, Sleep, Spawn, Steps, T, TakePlace
 
 
 class LoopState:
@@ -41,14 +41,14 @@ class LoopState:
 
 
 class Driver:
-    def __init__(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def __init__(self, tls: Trust | None, bound: Bound) -> None:
         self.tls = tls
         self.bound = bound
         # A state keeps its loop alive, so no other loop can have that id meanwhile.
         self._states: weakref.WeakValueDictionary[int, LoopState] = weakref.WeakValueDictionary()
         weakref.finalize(self, _abandon, self._states).atexit = False
 
-    async def run(self, steps: Steps[T]) -> T:
+    async def run(self, steps: Steps[T], regrets: Regrets | None = None) -> T:
         result: object = None
         state = self._state()
         try:
@@ -57,9 +57,11 @@ class Driver:
                 if type(step) is Attempt:  # `match` takes several times as long.
                     result = await state.joiner.join(step)
                 elif type(step) is TakePlace:
-                    result = state.room.take(step.joins)
+                    result = state.room.places(step.joins).take(id(steps))
+                elif type(step) is IfInterrupted and regrets is not None:
+                    regrets.append(step.action)
                 elif type(step) is AwaitPlace:
-                    result = await _await_place(state.room.places(step.joins), state.loop, step)
+                    result = await _await_place(state.room.places(step.joins), id(steps), state.loop, step)
                 elif type(step) is Send:
                     result = await state.pool.send(step)
                 elif type(step) is Sleep:
@@ -68,8 +70,10 @@ class Driver:
                     _start(self.run(step.steps), self._state().probes)
         except StopIteration as end:
             return cast(T, end.value)
-        finally:
+        except BaseException:
             steps.close()
+            state.room.give_back(id(steps))
+            raise
 
     def spawn(self, loop: asyncio.AbstractEventLoop, steps: Steps[None]) -> Callable[[], None]:
         """Performs the steps in that loop until the client closes, or the result is called. Any thread may do both."""
@@ -86,16 +90,21 @@ class Driver:
         """Goes on with the steps even if the caller is cancelled. Then asyncio logs their error, if they have one."""
         return await _outcome(_start(self.run(steps), self._state().chores))
 
-    async def reserve(self, steps: Steps[Hold]) -> Hold:
-        """If the caller is cancelled, the reservation may still be made. It is then undone, or it would count."""
-        task = _start(self.run(steps), self._state().chores)
+    async def detach(self, work: Coroutine[Any, Any, T], drop: Callable[[T], None]) -> T:
+        """Goes on with the work even if the caller is cancelled. Then `drop` gets its result."""
+
+        def drop_result(task: asyncio.Task[T]) -> None:
+            if not task.cancelled() and task.exception() is None:
+                drop(task.result())
+
+        task = _start(work, self._state().chores)
         try:
             return await _outcome(task)
-        except asyncio.CancelledError:
+        except BaseException:
             if task.done():
-                _undo(task)
+                drop_result(task)
             else:
-                task.add_done_callback(_undo)
+                task.add_done_callback(drop_result)
             raise
 
     async def finish_chores(self) -> None:
@@ -119,11 +128,6 @@ class Driver:
         return state
 
 
-def _undo(reserving: asyncio.Task[Hold]) -> None:
-    if not reserving.cancelled() and reserving.exception() is None:
-        reserving.result().drop()
-
-
 def _abandon(states: weakref.WeakValueDictionary[int, LoopState]) -> None:
     """Closes the connections of a client that the program has dropped."""
     for state in list(states.values()):
@@ -131,7 +135,9 @@ def _abandon(states: weakref.WeakValueDictionary[int, LoopState]) -> None:
             state.loop.call_soon_threadsafe(state.close)
 
 
-async def _await_place(places: Places, loop: asyncio.AbstractEventLoop, step: AwaitPlace) -> GiveBack | None:
+async def _await_place(
+    places: Places, caller: int, loop: asyncio.AbstractEventLoop, step: AwaitPlace
+) -> GiveBack | None:
     turn: asyncio.Future[None] = loop.create_future()
 
     def wake() -> None:
@@ -148,16 +154,12 @@ async def _await_place(places: Places, loop: asyncio.AbstractEventLoop, step: Aw
             wake()
 
     timer = loop.call_later(step.timeout, time_out)
-    places.join(wake, step.goes_first)
     try:
+        places.join(caller, wake, step.goes_first)
         await turn
-    except BaseException:
-        if places.leave(wake):
-            places.give_back()
-        raise
     finally:
         timer.cancel()
-    return places.give_back if places.leave(wake) else None
+    return places.leave(caller)
 
 
 def _start(work: Coroutine[Any, Any, T], tasks: set[asyncio.Task[Any]]) -> asyncio.Task[T]:

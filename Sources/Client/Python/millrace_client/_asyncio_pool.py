@@ -6,11 +6,11 @@ Nothing here uses `asyncio.timeout` in the caller's task. Before Python 3.11.3, 
 
 import asyncio
 import socket
-import ssl
 from collections import defaultdict
 from collections.abc import Callable
 from typing import TypeAlias, cast
 
+from ._credentials import Trust
 from ._http import MAXIMUM_IDLE_CONNECTIONS, MAXIMUM_IDLE_SECONDS, Endpoint, Response, ResponseReader
 from ._lookups import Address, Lookups
 from ._steps import Send, now
@@ -106,7 +106,7 @@ class Request:
 class Pool:
     """Each request in flight has a connection to itself."""
 
-    def __init__(self, tls: ssl.SSLContext | None, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, tls: Trust | None, loop: asyncio.AbstractEventLoop) -> None:
         self._tls = tls
         self._loop = loop
         self._idle: defaultdict[Endpoint, dict[Connection, float]] = defaultdict(dict)
@@ -171,7 +171,7 @@ class Pool:
         return await self._connect_to(step.endpoint, last)
 
     async def _connect_to(self, endpoint: Endpoint, address: Address) -> Connection:
-        tls = self._tls if endpoint.has_tls else None
+        tls = self._tls() if self._tls and endpoint.has_tls else None
         _, connection = await self._loop.create_connection(
             lambda: Connection(endpoint, address, self._idle[endpoint]),
             sock=await self._dial(address),

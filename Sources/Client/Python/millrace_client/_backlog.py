@@ -7,7 +7,6 @@ import atexit
 import math
 import os
 import queue
-import ssl
 import sys
 import threading
 import weakref
@@ -17,6 +16,7 @@ from contextlib import suppress
 from typing import Protocol
 
 from ._blocking_driver import Driver
+from ._credentials import Trust
 from ._entries import Entry, Line, Stake, Task
 from ._errors import ClusterFull, Overloaded, Unavailable, log, warn_once
 from ._lockstep import in_lockstep
@@ -27,8 +27,9 @@ MAXIMUM_ENTRIES = 10_000
 """The undos of slow refusals have as much room again."""
 MAXIMUM_PRECAUTIONS = 1000
 RELIEF_ENTRIES = 500
-"""From so many entries on, new calls help the threads."""
+"""From so many entries on, new calls wait for the threads."""
 RELIEF_SECONDS = 1
+POLL_SECONDS = 0.01
 MAXIMUM_THREADS = 8
 ENTRIES_OF_A_THREAD = 128
 """So many share its requests. All threads together then have as many calls in flight as a client's callers may."""
@@ -58,7 +59,7 @@ class Unfinished(Protocol):
 class Crew:
     """The entries and the threads of one process, until the client is closed."""
 
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, tls: Trust | None) -> None:
         self.closed = threading.Event()
         self.driver = Driver(tls, Bound(MAXIMUM_THREADS, nodes=1))
         self.entries: defaultdict[Stake, set[Entry]] = defaultdict(set)
@@ -69,7 +70,7 @@ class Crew:
         self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
         """Rings for each entry that joins a line."""
         self._is_pausing = False
-        self._threads = 0
+        self._threads: set[threading.Thread] = set()
         self._confirmed_at = -math.inf
         # The garbage collector may end an abandoned call, which adds its undo, while this is held.
         self._lock = threading.RLock()
@@ -79,18 +80,20 @@ class Crew:
             alike = self.entries[entry.stake]
             if len(alike) >= (MAXIMUM_PRECAUTIONS if entry.stake is Stake.PRECAUTION else MAXIMUM_ENTRIES):
                 return _fail(entry, Overloaded(f"{len(alike)} others are waiting for the cluster"))
+            self._waiting.add(entry)  # First, so that an exception leaves no entry that never gets a turn.
             alike.add(entry)
-            return self._enqueue(entry, self._waiting)
+            return self._ring()
 
     @property
     def is_behind(self) -> bool:
         """Whether entries that matter pile up although the cluster answers."""
         return len(self.entries[Stake.BILL]) >= RELIEF_ENTRIES and now() - self._confirmed_at < RELIEF_SECONDS
 
-    def relieve(self) -> Steps[None]:
-        """Lets a new call try the oldest entry first. So calls cannot add entries faster than these are done."""
-        for entry in self._waiting.take(1):
-            yield from self._turn(entry, RELIEF_SECONDS)
+    def catch_up(self) -> Steps[None]:
+        """Holds a new call back, so that calls cannot add entries faster than these are done."""
+        deadline = now() + RELIEF_SECONDS
+        while self.is_behind and now() < deadline:
+            yield Sleep(POLL_SECONDS)
 
     def is_worth_waiting_for(self, since: float) -> bool:
         """Whether a closing that has begun at this time should go on."""
@@ -99,11 +102,11 @@ class Crew:
     def drain(self, since: float) -> Steps[None]:
         while self.is_worth_waiting_for(since):
             with self._lock:
-                has_no_thread = self._threads == 0
+                has_no_thread = not self._threads
             if has_no_thread and (self._waiting or self._no_room):
                 self._serve(max(0.01, self._deadline(since) - now()))
             else:
-                yield Sleep(0.01)
+                yield Sleep(POLL_SECONDS)
 
     def close(self) -> None:
         # Once it is closed, the threads drop them.
@@ -121,14 +124,17 @@ class Crew:
         return min(since + 10 * CLOSING_SECONDS, max(since, self._confirmed_at) + CLOSING_SECONDS)
 
     def _enqueue(self, entry: Entry, line: Line) -> None:
+        line.add(entry)
+        self._ring()
+
+    def _ring(self) -> None:
         with self._lock:
-            line.add(entry)
             self._bell.put(None)
             wanted = min(sum(len(self.entries[stake]) for stake in Stake), MAXIMUM_THREADS)
-            if self._threads < wanted and not sys.is_finalizing():
+            if len(self._threads) < wanted and not sys.is_finalizing():
                 with suppress(RuntimeError):  # A program that is exiting gets no more threads.
-                    threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
-                    self._threads += 1
+                    (thread := threading.Thread(target=self._work, name="millrace-backlog", daemon=True)).start()
+                    self._threads.add(thread)
 
     def _work(self) -> None:
         while True:
@@ -137,8 +143,8 @@ class Crew:
             except queue.Empty:
                 with self._lock:
                     if self._bell.empty():
-                        self._threads -= 1
-                        if self._threads == 0:
+                        self._threads.discard(threading.current_thread())
+                        if not self._threads:
                             self.driver.close()
                         return
             else:
@@ -174,7 +180,8 @@ class Crew:
         finally:
             if entry.result.done():
                 self._bring_back(2)  # There may be room again, so their number doubles while they pass.
-                self.entries[entry.stake].discard(entry)
+                with self._lock:
+                    self.entries[entry.stake].discard(entry)
             else:
                 self._enqueue(entry, line)
         return None
@@ -208,7 +215,7 @@ def _fail(entry: Entry, error: Exception) -> None:
 class Backlog:
     """A forked process begins with an empty one."""
 
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, tls: Trust | None) -> None:
         self._tls = tls
         self._crews: dict[int, Crew] = {}
 
@@ -217,8 +224,8 @@ class Backlog:
         result: Future[T] = Future()
         result.set_running_or_notify_cancel()  # Now a caller that stops waiting cannot cancel it.
         if (crew := self._crews.get(process := os.getpid())) is None:
-            crew = self._crews.setdefault(process, Crew(self._tls))
-            _crews[crew] = process
+            _crews[new := Crew(self._tls)] = process
+            crew = self._crews.setdefault(process, new)
         crew.add(Entry(name, task, now() + KEPT_SECONDS, result, stake))
         return result
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ssl
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import GenericAlias
 from typing import Concatenate, ParamSpec, Self, TypeVar, overload
@@ -10,7 +9,9 @@ from typing import Concatenate, ParamSpec, Self, TypeVar, overload
 from ._answers import Settlement
 from ._blocking_driver import Driver
 from ._calls import Calls
+from ._credentials import Trust
 from ._places import Bound
+from ._regrets import Regrets
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
 from ._signatures import describe, entry_of, result_of
@@ -80,7 +81,12 @@ class Slot(BaseSlot):
 
 def _call(call: Callable[Concatenate[Calls, P], Steps[T]]) -> Callable[Concatenate[Client, P], T]:
     def method(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return self._driver.run(call(self._calls, *args, **kwargs))
+        regrets = Regrets()
+        try:
+            return self._driver.run(call(self._calls, *args, **kwargs), None, regrets)
+        except BaseException as error:
+            regrets.act_on(error)
+            raise
 
     describe(method, call, "Client", result_of(call))
     return method
@@ -90,7 +96,12 @@ def _block(
     call: Callable[Concatenate[Calls, P], Steps[S]], wrap: Callable[[Driver, S], T]
 ) -> Callable[Concatenate[Client, P], T]:
     def method(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return wrap(self._driver, self._driver.run(call(self._calls, *args, **kwargs)))
+        regrets = Regrets()
+        try:
+            return wrap(self._driver, self._driver.run(call(self._calls, *args, **kwargs), None, regrets))
+        except BaseException as error:
+            regrets.act_on(error)
+            raise
 
     describe(method, call, "Client", wrap)
     return method
@@ -138,7 +149,7 @@ class Client(BaseClient):
     journal = _call(Calls.journal)
     acknowledge_journal = _call(Calls.acknowledge_journal)
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def _open(self, tls: Trust | None, bound: Bound) -> None:
         self._driver = Driver(tls, bound)
 
     def close(self) -> None:

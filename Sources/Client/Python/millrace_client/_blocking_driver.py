@@ -1,7 +1,6 @@
 """Performs steps in the calling thread."""
 
 import os
-import ssl
 import threading
 import time
 from collections.abc import Callable
@@ -11,14 +10,16 @@ from typing import cast
 
 from ._blocking_joiner import ThreadJoiner
 from ._blocking_pool import Pool
+from ._credentials import Trust
 from ._places import Bound, Places, Room
-from ._steps import Attempt, AwaitPlace, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+from ._regrets import Regrets
+from ._steps import Attempt, AwaitPlace, GiveBack, IfInterrupted, Send, Sleep, Spawn, Steps, T, TakePlace
 
 
 class ProcessState:
     """What belongs to one process. After a fork, two processes would read each other's answers from a shared pool."""
 
-    def __init__(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def __init__(self, tls: Trust | None, bound: Bound) -> None:
         self.pool = Pool(tls)
         self.joiner = ThreadJoiner(self.pool, bound.share(joins=True))
         self.room = Room(bound)
@@ -26,23 +27,28 @@ class ProcessState:
 
 
 class Driver:
-    def __init__(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def __init__(self, tls: Trust | None, bound: Bound) -> None:
         self._tls = tls
         self._bound = bound
         self._processes: dict[int, ProcessState] = {}
 
-    def run(self, steps: Steps[T], stop: threading.Event | None = None) -> T:
+    def run(self, steps: Steps[T], stop: threading.Event | None = None, regrets: Regrets | None = None) -> T:
         """Once `stop` is set, the next pause raises `CancelledError`."""
         result: object = None
+        room: Room | None = None
         try:
             while True:
                 match step := steps.send(result):
                     case Attempt():
                         result = self._state().joiner.join(step)
                     case TakePlace():
-                        result = self._state().room.take(step.joins)
+                        room = self._state().room
+                        result = room.places(step.joins).take(id(steps))
+                    case IfInterrupted() if regrets is not None:
+                        regrets.append(step.action)
                     case AwaitPlace():
-                        result = _await_place(self._state().room.places(step.joins), step)
+                        room = self._state().room
+                        result = _await_place(room.places(step.joins), id(steps), step)
                     case Send():
                         result = self._state().pool.send(step)
                     case Sleep(seconds) if stop is not None:
@@ -55,8 +61,11 @@ class Driver:
                             self.spawn(background, self._state().closed)
         except StopIteration as end:
             return cast(T, end.value)
-        finally:
+        except BaseException:
             steps.close()
+            if room:
+                room.give_back(id(steps))
+            raise
 
     def spawn(self, steps: Steps[object], shared_stop: threading.Event | None = None) -> Callable[[], None]:
         """Performs the steps in a thread. The result stops them."""
@@ -82,14 +91,9 @@ class Driver:
         return state
 
 
-def _await_place(places: Places, step: AwaitPlace) -> GiveBack | None:
+def _await_place(places: Places, caller: int, step: AwaitPlace) -> GiveBack | None:
     turn = threading.Event()
-    places.join(turn.set, step.goes_first)
-    try:
-        while not turn.wait(step.timeout) and step.waits_on():
-            pass
-    except BaseException:
-        if places.leave(turn.set):
-            places.give_back()
-        raise
-    return places.give_back if places.leave(turn.set) else None
+    places.join(caller, turn.set, step.goes_first)
+    while not turn.wait(step.timeout) and step.waits_on():
+        pass
+    return places.leave(caller)

@@ -62,6 +62,8 @@ class ThreadJoiner:
         while not caller.wait(pause):
             if attempt.node is None:
                 with self._lock:
+                    if attempt.node is None:  # An exception may have hit the thread that had taken it out.
+                        self._joiner.add(attempt, caller)
                     self._depart()
             elif (left := left - pause) <= -pause:
                 return TimeoutError()

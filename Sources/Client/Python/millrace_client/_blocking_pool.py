@@ -6,6 +6,7 @@ import ssl
 from collections import defaultdict, deque
 from contextlib import suppress
 
+from ._credentials import Trust
 from ._http import MAXIMUM_IDLE_CONNECTIONS, MAXIMUM_IDLE_SECONDS, Endpoint, Response, ResponseReader
 from ._lookups import Address, Lookups
 from ._steps import Send, now
@@ -66,7 +67,7 @@ class Connection:
 class Pool:
     """Each request in flight has a connection to itself. Threads share this without a lock."""
 
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, tls: Trust | None) -> None:
         self._tls = tls
         self._idle: defaultdict[Endpoint, deque[Connection]] = defaultdict(deque)
         self._lookups = Lookups()
@@ -124,7 +125,7 @@ class Pool:
             if self._tls and endpoint.has_tls:
                 stream.settimeout(max(deadline - now(), SHORTEST_TIMEOUT))
                 with stream:  # After a success, the wrapper has taken its file over.
-                    stream = self._tls.wrap_socket(stream, server_hostname=endpoint.certified_name)
+                    stream = self._tls().wrap_socket(stream, server_hostname=endpoint.certified_name)
         except OSError:
             self._lookups.avoid(address)
             raise

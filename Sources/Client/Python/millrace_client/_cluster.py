@@ -5,6 +5,7 @@ import math
 from collections.abc import Sequence
 from typing import cast
 
+from ._credentials import Token
 from ._encoding import checked_seconds
 from ._errors import ClusterFull, Overloaded, Unavailable
 from ._exchange import FULL, Answer, Call, Health, Lane, Node, patience_ms
@@ -32,6 +33,8 @@ class DefaultTimeout(int):
 
 
 DEFAULT_TIMEOUT = DefaultTimeout(10)
+# With the second type, a refusal names the limit that has refused.
+_FIELDS = f"Accept: application/json, application/problem+json\r\nUser-Agent: millrace-python/{VERSION}\r\n"
 _JOINED_PLACE, _OWN_PLACE = TakePlace(joins=True), TakePlace(joins=False)
 _DECIDED = (None, "no-free-slot", *FULL)
 """Only an answer with one of these problems shows that a node decides. One that is cut off can still find faults."""
@@ -39,18 +42,14 @@ _DECIDED = (None, "no-free-slot", *FULL)
 
 class Cluster:
     def __init__(
-        self, nodes: Sequence[Node], token: str | None, timeout: float, attempt_timeout: float, bound: Bound
+        self, nodes: Sequence[Node], token: Token | None, timeout: float, attempt_timeout: float, bound: Bound
     ) -> None:
         self.timeout = timeout
         self.released = Released()
         self._nodes = nodes
         self._attempt_timeout = attempt_timeout
         self._bound = bound
-        # With this type, a refusal names the limit that has refused.
-        self._fields = "Accept: application/json, application/problem+json\r\n"
-        self._fields += f"User-Agent: millrace-python/{VERSION}\r\n"
-        if token is not None:
-            self._fields += f"Authorization: Bearer {token}\r\n"
+        self._token = token
         self._decided_at = -math.inf
         self._outage: Outage | None = None
         self._answered = AnsweredRules()
@@ -255,7 +254,8 @@ class Cluster:
     def _prepare(self, call: Call, nodes: list[Node], wait: float, timeout: float, entry: str = "") -> Attempt:
         slices = 1 if call.lane == Lane.RENEWAL else TIMEOUT_SLICES
         call.requests += 1
-        return Attempt(call, nodes, self._fields, wait, timeout, slices, entry, self.released)
+        fields = f"{_FIELDS}Authorization: Bearer {self._token()}\r\n" if self._token else _FIELDS
+        return Attempt(call, nodes, fields, wait, timeout, slices, entry, self.released)
 
     def _send_alone(self, attempt: Attempt) -> Steps[Outcome]:
         """Of the healthiest nodes, it takes the leader or a random one. One that has its share of calls comes later."""
@@ -265,8 +265,8 @@ class Cluster:
             key=lambda node: (node.health, len(node.attempts) >= share, not prefers(node), chance.random()),
         )
         batch = Batch(node, [attempt])
-        node.attempts.add(attempt)
         try:
+            node.attempts.add(attempt)
             return batch.outcomes((yield batch.step()))[0]
         finally:
             node.attempts.discard(attempt)
@@ -276,7 +276,8 @@ class Cluster:
         node.probe_at = now() + PROBE_INTERVAL
         if isinstance(answer, OSError):
             node.health, node.leads = Health.SILENT, False
-            call.is_in_doubt |= not isinstance(answer, ConnectionRefusedError)
+            call.has_left = not isinstance(answer, ConnectionRefusedError)
+            call.is_in_doubt |= call.has_left
             return reason_of(answer)
         if answer.is_verdict_on(call):
             node.health = Health.GOOD if _shows_health(answer, call) else min(node.health, Health.UNDECIDED)

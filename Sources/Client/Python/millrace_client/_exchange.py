@@ -82,6 +82,8 @@ class Call:
     """Tells this invocation from others with the same idempotency key."""
     is_in_doubt: bool = False
     """An attempt may have reached a node, and has no verdict."""
+    has_left: bool = False
+    """Its latest attempt may have reached a node."""
     automatic_id: str | None = None
     """Only a meter uses it, unless the idempotency key has the same text. It needs no escaping."""
     is_metered: bool = False

@@ -7,7 +7,7 @@ import ssl
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
+from httptools import HttpParserCallbackError, HttpParserError, HttpParserUpgrade, HttpResponseParser
 
 from ._errors import InvalidCall
 
@@ -90,6 +90,8 @@ class ResponseReader:
             raise OSError("the answer is too large")
         try:
             self._parser.feed_data(data)
+        except HttpParserCallbackError as error:  # A signal's handler has raised an exception there.
+            raise error.__context__ or error from None
         except (HttpParserError, HttpParserUpgrade):
             self.is_reusable = False
             if self._response is None:

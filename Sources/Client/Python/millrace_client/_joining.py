@@ -44,7 +44,7 @@ class Batch:
             fields = first.fields + "Content-Type: application/json\r\n"
             request = node.endpoint.request("POST", BATCH, fields, f"{body}}}".encode())
         for attempt in attempts:
-            attempt.node = node
+            attempt.node, attempt.call.has_left = node, True
         self._request = request
         self.timeout = max([attempt.timeout for attempt in attempts])
 
@@ -135,7 +135,8 @@ class Joiner:
         return batch, waiters
 
     def end(self, batch: Batch) -> None:
-        self._batches.remove(batch)
+        """Also forgets the requests whose time is over, since an exception may have kept them from ending."""
+        self._batches = [one for one in self._batches if one is not batch and now() < one.sent_at + one.timeout]
 
     def _leader_for(self, lone: Attempt) -> Node | None:
         """A leader that has its share of the places, or an overdue request, is not preferred. It may have stalled."""

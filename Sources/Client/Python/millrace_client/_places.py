@@ -5,7 +5,10 @@ import threading
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import TypeAlias
+
+from ._steps import GiveBack
 
 Wake: TypeAlias = Callable[[], object]
 
@@ -37,48 +40,56 @@ class Bound:
 class Places:
     """A semaphore that serves its callers in order, for threads and for tasks.
 
+    It knows its callers by a number. So one that an exception has interrupted at any line can `give_back` again.
     The queues hold only callers who are waiting right now, and each of them leaves at its timeout.
     """
 
     def __init__(self, count: int) -> None:
-        self._free = count
-        self._first: OrderedDict[Wake, None] = OrderedDict()
-        self._others: OrderedDict[Wake, None] = OrderedDict()
+        self._count = count
+        self._holders: set[int] = set()
+        self._first: OrderedDict[int, Wake] = OrderedDict()
+        self._others: OrderedDict[int, Wake] = OrderedDict()
         # The garbage collector may end an abandoned call, which gives its place back, while this is held.
         self._lock = threading.RLock()
 
-    def take(self) -> bool:
+    def take(self, caller: int) -> GiveBack | None:
         """Takes a place if one is free."""
         with self._lock:
-            if self._free == 0:
-                return False
-            self._free -= 1
-            return True
+            if len(self._holders) >= self._count:
+                return None
+            self._holders.add(caller)
+            return partial(self.give_back, caller)
 
-    def join(self, wake: Wake, goes_first: bool) -> None:
-        """Calls `wake` once the caller has a place. The caller must call `leave` in any case."""
+    def join(self, caller: int, wake: Wake, goes_first: bool) -> None:
+        """Calls `wake` once the caller has a place. The caller must `leave` or `give_back` in any case."""
         with self._lock:
-            if self.take():
+            (self._first if goes_first else self._others)[caller] = wake
+            self._serve()
+
+    def leave(self, caller: int) -> GiveBack | None:
+        """Leaves the queue. The result is None unless the caller has a place."""
+        with self._lock:
+            self._first.pop(caller, None)
+            self._others.pop(caller, None)
+            return partial(self.give_back, caller) if caller in self._holders else None
+
+    def give_back(self, caller: int) -> None:
+        """Gives up whatever the caller has: a place, a position in the queue, or nothing."""
+        with self._lock:
+            self._holders.discard(caller)
+            if self._first or self._others:
+                self.leave(caller)
+                self._serve()
+
+    def _serve(self) -> None:
+        while queue := self._first or self._others:
+            caller = next(iter(queue))
+            if caller not in self._holders and len(self._holders) >= self._count:
+                return
+            self._holders.add(caller)
+            if wake := queue.get(caller):
                 wake()
-            else:
-                (self._first if goes_first else self._others)[wake] = None
-
-    def leave(self, wake: Wake) -> bool:
-        """Leaves the queue, and returns whether the caller has a place."""
-        with self._lock:
-            for queue in (self._first, self._others):
-                if wake in queue:
-                    del queue[wake]
-                    return False
-            return True
-
-    def give_back(self) -> None:
-        with self._lock:
-            if queue := self._first or self._others:
-                wake, _ = queue.popitem(last=False)
-                wake()
-            else:
-                self._free += 1
+            queue.pop(caller, None)
 
 
 class Room:
@@ -91,7 +102,6 @@ class Room:
     def places(self, joins: bool) -> Places:
         return self.joined if joins else self.alone
 
-    def take(self, joins: bool) -> Callable[[], None] | None:
-        """Takes a place if one is free. The result gives it back."""
-        places = self.joined if joins else self.alone
-        return places.give_back if places.take() else None
+    def give_back(self, caller: int) -> None:
+        self.alone.give_back(caller)
+        self.joined.give_back(caller)

@@ -4,12 +4,13 @@ A late or lost release costs the nodes only memory. An early one could bill a ca
 """
 
 import os
-import ssl
 import threading
+from contextlib import suppress
 from typing import ClassVar
 
 from ._blocking_driver import Driver
 from ._cluster import Cluster
+from ._credentials import Trust
 from ._places import Bound
 from ._steps import Steps, now
 
@@ -23,7 +24,7 @@ SENDING_SECONDS = 1.0
 class Releaser:
     """Each client has one."""
 
-    def __init__(self, cluster: Cluster, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, cluster: Cluster, tls: Trust | None) -> None:
         self._cluster = cluster
         self._tls = tls
         self._couriers: dict[int, Courier] = {}
@@ -43,7 +44,7 @@ class Releaser:
 class Courier:
     """The thread of one process, which runs while there are receipts or released ids."""
 
-    def __init__(self, cluster: Cluster, tls: ssl.SSLContext | None, process: int) -> None:
+    def __init__(self, cluster: Cluster, tls: Trust | None, process: int) -> None:
         self.process = process
         self.released = cluster.released
         self.held: set[str] = set()
@@ -56,13 +57,13 @@ class Courier:
     def hold(self, automatic_id: str) -> None:
         """The thread starts here, since starting it in a finalizer could deadlock."""
         self.held.add(automatic_id)
-        if self._running.acquire(blocking=False):
-            try:
+        if not self._running.locked():
+            with suppress(RuntimeError):  # A program that is exiting gets no more threads.
                 threading.Thread(target=self._work, name="millrace-releases", daemon=True).start()
-            except RuntimeError:  # A program that is exiting gets no more threads.
-                self._running.release()
 
     def _work(self) -> None:
+        if not self._running.acquire(blocking=False):
+            return
         driver, seen = Driver(self._tls, Bound(1, nodes=1)), None
         try:
             while not self.closed.wait(LOOK_SECONDS) and self._goes_on():
@@ -92,14 +93,15 @@ class Receipt:
 
     def __init__(self, courier: Courier, automatic_id: str) -> None:
         self.ids: tuple[str, ...] = ()
-        self._courier = courier
         self._id = automatic_id
         self._forks_before = self.forks
+        self._courier = courier
         courier.hold(automatic_id)
 
     def __del__(self) -> None:
         """It takes no lock, since the garbage collector may run it in any thread, at any moment."""
-        courier = self._courier
+        if (courier := getattr(self, "_courier", None)) is None:  # An exception has interrupted `__init__`.
+            return
         if self._forks_before == self.forks and courier.process == self._process():
             courier.released.ids.extend(self.ids)
         courier.held.discard(self._id)

@@ -108,10 +108,10 @@ class Hold:
         costs = self._costs(actual)
         if self._end not in (None, costs):
             raise self._over()
-        if self._commit is None:
+        if self._end is None:
             self._relabel(labels, costs)
-            self._commit = self._payment(costs)
-        each = yield from self._finish(costs, self._commit, self._commit)
+        pay = partial(self._pay, costs)
+        each = yield from self._finish(costs, pay, pay)
         if _is_list(actual):
             return each
         return Settlement(
@@ -124,7 +124,7 @@ class Hold:
     def cancel(self) -> Steps[None]:
         """Gives all tokens back. It does nothing if none are held, or once `commit` was called, even in vain."""
         booking = self.booking
-        if self._paid is not None:
+        if self._paid is not None or isinstance(self._end, list):
             self._end = self._end or "cancelled"
         elif booking.decision and not (booking.ended or booking.is_withdrawn or self._had_wrong_commit):
             yield from self._finish("cancelled", booking.cancel, booking.cancel_or_undo)
@@ -156,7 +156,9 @@ class Hold:
             self._stop_reports()
             used = self._progress.used
             if self._paid is None or any(above(used, self._paid)):
-                self._backlog.add(self._name_of(used), self._payment(used))
+                with self._paying:
+                    task, self._paid = self._payment(used), self._paid_after(used)
+                self._backlog.add(self._name_of(used), task)
 
     def drop(self) -> None:
         """Ends a reservation that the application has let go of, or has never got."""
@@ -176,7 +178,7 @@ class Hold:
         try:
             return self._counts("actual", actual)
         except InvalidCall:
-            if self._commit is None:
+            if not isinstance(self._end, list):
                 self._owe(due)
             raise
 
@@ -230,31 +232,45 @@ class Hold:
         how = "cancelled" if self._end == "cancelled" else f"committed with {listed(self._end or [])} tokens"
         return InvalidCall(f"the reservation was {how} already; charge further tokens")
 
+    def _pay(self, costs: list[int], timeout: float) -> Steps[list[Settlement]]:
+        """The application's commit, and each of its repeats."""
+        with self._paying:  # Another thread may be closing the client.
+            if self._commit is None:
+                self._commit, self._paid = self._payment(costs), self._paid_after(costs)
+        return self._commit(timeout)
+
     def _payment(self, costs: list[int]) -> Task[list[Settlement]]:
-        """The task that brings the bill up to these numbers. Another thread may be closing the client."""
-        with self._paying:
-            paid = self._paid
-            self._paid = list(map(max, costs, paid or costs))
+        """The task that brings the bill up to these numbers."""
+        paid = self._paid
         return partial(self.booking.commit, costs) if paid is None else partial(self.booking.charge_beyond, paid, costs)
+
+    def _paid_after(self, costs: list[int]) -> list[int]:
+        return list(map(max, costs, self._paid or costs))
 
     def _finish(self, end: list[int] | Literal["cancelled"], task: Task[T], later: Task[object]) -> Steps[T]:
         """If the task gets no answer or is interrupted, the backlog takes over with `later`."""
-        if self._end is None:
-            self._end, self._unconfirmed = end, (self._name_of(end), later)
-        self._stop_reports()
         try:
-            return (yield from task(self._timeout))
-        except (Unavailable, GeneratorExit):
-            self._hand_over()
+            if self._end is None:
+                self._end, self._unconfirmed = end, (self._name_of(end), later)
+            self._stop_reports()
+            result = yield from task(self._timeout)
+            self._unconfirmed = None
+            return result
+        except Unavailable:
+            self._hand_over()  # Also here, since an exception can interrupt the `finally`.
+            raise
+        except MillraceError:
+            self._unconfirmed = None
             raise
         finally:
-            self._unconfirmed = None
-            self._backlog.forget(self)
+            self._hand_over()
+            if self._end is not None:
+                self._backlog.forget(self)
 
     def _hand_over(self) -> None:
-        entry, self._unconfirmed = self._unconfirmed, None
-        if entry:
+        if entry := self._unconfirmed:
             self._backlog.add(*entry)
+            self._unconfirmed = None
 
     def _name_of(self, end: list[int] | Literal["cancelled"]) -> str:
         step = "cancel" if end == "cancelled" else f"commit of {listed(end)} tokens"

@@ -8,6 +8,7 @@ from typing import ClassVar
 from ._backlog import Backlog
 from ._calls import Calls
 from ._cluster import DEFAULT_TIMEOUT, Cluster
+from ._credentials import Trust, token_from, trust_in
 from ._encoding import checked_seconds
 from ._errors import InvalidCall
 from ._exchange import Node
@@ -26,7 +27,7 @@ class BaseClient:
         self,
         nodes: str | Sequence[str],
         *,
-        token: str | None = None,
+        token: str | os.PathLike[str] | None = None,
         ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
         exactly_once: bool = False,
         timeout: float = DEFAULT_TIMEOUT,
@@ -37,8 +38,9 @@ class BaseClient:
 
         Args:
             nodes: The nodes' HTTP addresses, as HOST:PORT or as URLs. One text may have several, with commas.
-            token: The access token, if the nodes ask for one.
+            token: The access token, if the nodes ask for one, or the `Path` of a file that has it.
             ca: The PEM file of the cluster's own certificate authority. With it, all nodes are called over TLS.
+                If you replace this file or the token's, the client uses the new one after at most a second.
             exactly_once: Makes each `acquire` exact under guards too, which then need the log. Under a meter, only
                 allowed calls are billed, once, whatever this says.
             timeout: For how many seconds a call is repeated, beyond its `wait`.
@@ -55,25 +57,18 @@ class BaseClient:
             raise InvalidCall("name at least one node")
         if ca is not None and not all(node.has_tls for node in members):
             raise InvalidCall("with 'ca', no node's address may begin with http://")
-        if token is not None:
-            token = token.strip()  # It may come from a file.
-            if not (token and token.isprintable()):
-                raise InvalidCall("the token is empty, or has a character that is not printable")
+        access = None if token is None else token_from(token)
         times = checked_seconds("timeout", timeout), checked_seconds("attempt_timeout", attempt_timeout)
         if not isinstance(max_in_flight, int) or isinstance(max_in_flight, bool) or max_in_flight < 1:
             raise InvalidCall(f"'max_in_flight' is {max_in_flight!r}: use an int of 1 or more")
-        tls: ssl.SSLContext | None
-        if isinstance(ca, ssl.SSLContext):
-            tls = ca
-        else:
-            tls = ssl.create_default_context(cafile=ca) if any(node.has_tls for node in members) else None
+        tls = trust_in(ca) if any(node.has_tls for node in members) else None
         bound = Bound(max_in_flight, len(members))
-        cluster = Cluster([Node(member) for member in members], token, *times, bound)
+        cluster = Cluster([Node(member) for member in members], access, *times, bound)
         self._backlog = Backlog(tls)
         self._releaser = Releaser(cluster, tls)
         self._calls = Calls(Means(cluster, self._backlog, self._releaser, self._blocks), exactly_once)
         self._open(tls, bound)
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def _open(self, tls: Trust | None, bound: Bound) -> None:
         """Makes the driver."""
         raise NotImplementedError

@@ -93,7 +93,14 @@ class Spawn:
     steps: "Steps[object]"
 
 
-Steps: TypeAlias = Generator[Attempt | Send | TakePlace | AwaitPlace | Sleep | Spawn, Any, T]
+@dataclass(slots=True)
+class IfInterrupted:
+    """Asks for an action in case an exception keeps the result from the application. It must not block."""
+
+    action: Callable[[], None]
+
+
+Steps: TypeAlias = Generator[Attempt | Send | TakePlace | AwaitPlace | Sleep | Spawn | IfInterrupted, Any, T]
 
 chance = random.Random()
 """The application may seed the shared generator."""

@@ -16,7 +16,7 @@ from ._errors import InvalidCall
 from ._exchange import Answer, Call, Lane
 from ._releaser import Receipt, Releaser
 from ._slow_refusals import SlowRefusals
-from ._steps import Steps, now
+from ._steps import IfInterrupted, Steps, now
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,15 +75,16 @@ class Invocation:
     Whatever could still repeat or undo the call has a reference to this. So its receipt lasts as long as they do.
     """
 
-    __slots__ = ("_call", "_is_guarded", "_means", "_receipt", "is_withdrawn")
+    __slots__ = ("_call", "_is_discarded", "_is_guarded", "_means", "_receipt", "is_withdrawn")
 
     def __init__(self, means: Means, call: Call, is_guarded: bool = False) -> None:
         """`is_guarded` says that the call's rules have so far ignored an automatic id."""
         self.is_withdrawn = False
-        """The application has asked for an undo."""
+        """The application has asked for an undo, or has never got the result."""
         self._means = means
         self._call = call
         self._is_guarded = is_guarded
+        self._is_discarded = False
         self._receipt: Receipt | None = None
         """None if the nodes must go on remembering the call."""
         if call.idempotency_key is not None:
@@ -92,8 +93,9 @@ class Invocation:
     def ask(self, timeout: float | None) -> Steps[Answer]:
         """Unless the caller is told "allowed", this undoes what an unanswered attempt may have counted."""
         call, stands = self._call, False
+        yield IfInterrupted(self._regret)
         if crew := self._means.backlog.crew_that_is_behind():
-            yield from crew.relieve()
+            yield from crew.catch_up()
         if call.automatic_id is None and is_shown_id(call.idempotency_key or ""):
             yield from self._take_back_predecessor(timeout)
         try:
@@ -107,7 +109,7 @@ class Invocation:
             return answer
         finally:
             if call.is_in_doubt and not stands:
-                self._discard(Stake.PRECAUTION if self._is_guarded else Stake.BILL)
+                self._discard()
 
     def finish(self, *other_ids: str) -> None:
         """The call needs no further request. Unless it is undone, its id and these are released when it is dropped."""
@@ -122,10 +124,10 @@ class Invocation:
         return Invocation(self._means, call)
 
     def undo(self, *, may_block: bool = True) -> Undo:
-        self.is_withdrawn = True
         self._keep_ids()
         means = self._means
         result = means.backlog.add(self._name, self.take_back)
+        self.is_withdrawn = True
         started = StartedUndo(outcome="pending", _result=result, _timeout=means.cluster.timeout)
         return started.waited() if means.blocks and may_block else started
 
@@ -141,9 +143,15 @@ class Invocation:
     def _name(self) -> str:
         return f"the undo of the call {self._call.idempotency_key or self._call.automatic_id!r}"
 
-    def _discard(self, stake: Stake) -> None:
+    def _regret(self) -> None:
+        self.is_withdrawn = True
+        if (self._call.has_left or self._call.is_in_doubt) and not self._is_discarded:
+            self._discard()
+
+    def _discard(self, stake: Stake = Stake.BILL) -> None:
         """Undoes a call that the application does not know to have counted."""
-        self._means.backlog.add(self._name, self._take_back_if_valid, stake)
+        self._means.backlog.add(self._name, self._take_back_if_valid, Stake.PRECAUTION if self._is_guarded else stake)
+        self._is_discarded = True
 
     def _keep_ids(self) -> None:
         if receipt := self._receipt:
