@@ -161,7 +161,8 @@ export interface DetailsOption {
 export interface FailFastOption {
   /**
    * Throws `Unavailable` at once while the cluster is known to be away: from the time when a call with this option has
-   * run out of time and no other call has had a verdict, until a node decides again. Middleware always sets it.
+   * run out of time and the cluster has decided no other call, until it decides again. The calls of a rule that a node
+   * answers by its `onIsolation` are still sent. Middleware always sets it.
    */
   failFast?: boolean | undefined;
 }
@@ -219,7 +220,8 @@ export interface ReserveAllOptions extends ChangeOptions, DetailsOption, FailFas
 
 export interface ReserveOptions extends ReserveAllOptions, PlanOption {}
 
-export interface SlotOptions extends CallOptions {
+/** With `failFast`, the release of the slot does not wait in a known outage either. */
+export interface SlotOptions extends CallOptions, FailFastOption {
   /** The party whose share of the key's slots this is. */
   client?: string | undefined;
   /** How long the call may wait for a free slot. The default is 0. */
@@ -748,7 +750,7 @@ export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priorit
   countIf?: ((status: number) => boolean | Promise<boolean>) | undefined;
   /**
    * Lets requests pass uncounted while the cluster is unavailable. By default they get 503, and so they always do after
-   * `Overloaded` or `ClusterFull`.
+   * `Overloaded` or `ClusterFull`. With it, `timeoutMs` is 2,000 unless you set that here or on the client.
    */
   failOpen?: boolean | undefined;
   /** Is told of each request that got no verdict, for example to log it. */

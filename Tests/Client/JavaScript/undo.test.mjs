@@ -151,6 +151,44 @@ test("requests that fail do not outrun their undos", async (t) => {
   assert.equal(billed.size, 0);
 });
 
+test("a refused flood displaces no other undo", async (t) => {
+  inVirtualTime(t);
+  const warn = t.mock.method(console, "warn", () => {});
+  // The calls of a batch share one timer.
+  const timers = {};
+  const refuseSlowly = () => {
+    timers[performance.now()] ??= sleep(260, refused);
+    return timers[performance.now()];
+  };
+  let answerToUndo = busy;
+  const answer = (call) => {
+    if (isUndo(call)) return answerToUndo;
+    return call.body.key === "flood" ? refuseSlowly() : allowed();
+  };
+  const node = await mockNode(t, answer, { mayBeSlow: true });
+  node.headers = { Server: "nginx" };
+  const client = new Client(node.address, { exactlyOnce: true, maxInFlight: 20_000 });
+  await Promise.all(Array.from({ length: 10_001 }, () => client.acquire("api", "flood")));
+  assert.match(warn.mock.calls[0].arguments[0], /10000 undos wait/);
+  await (await client.acquire("llm", "ann")).undo({ timeoutMs: 100 });
+  assert.equal(await client.close({ timeoutMs: 100 }), 10_001);
+  [answerToUndo, node.calls.length] = [undone, 0];
+  assert.equal(await client.close(), 0);
+  assert.ok(node.calls.some(({ body }) => body.key === "ann"));
+});
+
+test("480 undos travel in batches, so closing confirms all although each answer takes a second", async (t) => {
+  const { client, node } = await setUp(
+    t,
+    () => silence,
+    () => sleep(1_000, undone),
+  );
+  await Promise.allSettled(Array.from({ length: 480 }, () => client.acquire("api", "ann", { timeoutMs: 100 })));
+  assert.equal(await client.close(), 0);
+  const undos = node.calls.filter(isUndo);
+  assert.deepEqual([undos.length, undos.filter((call) => call.isJoined).length], [480, 479]);
+});
+
 test("closing goes on beyond three seconds while undos are confirmed", async (t) => {
   const { client } = await setUp(
     t,

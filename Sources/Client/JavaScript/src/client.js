@@ -39,6 +39,12 @@ function splitChange(options) {
 /** By default, `close` gives up if no chore is confirmed for this long, and after ten times as long in any case. */
 const CLOSE_MS = 3_000;
 
+/**
+ * The middleware's option for a timeout that yields to the client's own. As an option, it also passes through an
+ * `Acquirer` that wraps a client.
+ */
+export const DEFAULT_TIMEOUT_MS = Symbol("defaultTimeoutMs");
+
 export class Client {
   #cluster;
   #exactlyOnce;
@@ -57,13 +63,13 @@ export class Client {
   /** @type {API.Client["acquire"]} */
   async acquire(rule, key, options = {}) {
     const permit = { rule, key: checkKey(key) };
-    return this.#acquire(permit, permit, rule, options);
+    return this.#acquire(permit, [permit], rule, options);
   }
 
   /** @type {API.Client["acquireAll"]} */
   async acquireAll(permits, options = {}) {
     const rules = checkPermits(permits).map((permit) => permit.rule);
-    return this.#acquire({ permits }, permits[0], rules.join(), options);
+    return this.#acquire({ permits }, permits, rules.join(), options);
   }
 
   /** @type {API.Client["reserve"]} */
@@ -122,11 +128,13 @@ export class Client {
 
   /** @type {API.Client["takeSlot"]} */
   async takeSlot(rule, key, options = {}) {
-    const { signal, timeoutMs, waitMs, ...fields } = checkOptions(options);
+    const { signal, timeoutMs, waitMs, failFast, ...fields } = checkOptions(options);
     const body = { ...fields, rule, key: checkKey(key) };
     const call = { method: "POST", path: "/v1/slots", expects: ["leaseMs"], body };
-    const answer = await this.#cluster.ask({ ...call, waitMs, signal, timeoutMs });
-    return answer.status === 200 ? Slot.keep(this.#cluster, answer, { signal, timeoutMs }) : refusalOf(answer);
+    const answer = await this.#cluster.ask({ ...call, waitMs, signal, timeoutMs, failFast });
+    return answer.status === 200
+      ? Slot.keep(this.#cluster, answer, { signal, timeoutMs, failFast })
+      : refusalOf(answer);
   }
 
   /** @type {API.Client["withSlot"]} */
@@ -235,30 +243,32 @@ export class Client {
     const { timeoutMs, ...others } = checkOptions(options);
     checkNoOthers(others);
     if (timeoutMs !== undefined) checkTimeout("timeoutMs", timeoutMs);
-    const { backlog, releases } = this.#cluster;
+    const { backlog, refusals, releases } = this.#cluster;
     const began = performance.now();
-    const patienceMs = () => CLOSE_MS + Math.min(9 * CLOSE_MS, Math.max(0, backlog.confirmedAt - began));
+    const confirmedAt = () => Math.max(began, backlog.confirmedAt, refusals.confirmedAt);
+    const patienceMs = () => CLOSE_MS + Math.min(9 * CLOSE_MS, confirmedAt() - began);
+    const count = () => backlog.count + refusals.count;
     const leftMs = () => began + (timeoutMs ?? patienceMs()) - performance.now();
     Hold.interruptAll(backlog);
     do {
-      await backlog.drain(Math.max(1, leftMs()));
+      await Promise.all([backlog, refusals].map((each) => each.drain(Math.max(1, leftMs()))));
       // More streams may have begun during the wait.
       Hold.interruptAll(backlog);
-    } while (backlog.count > 0 && leftMs() > 0);
+    } while (count() > 0 && leftMs() > 0);
     await atMost(Math.max(1, leftMs()), releases.flush());
-    const left = backlog.count;
+    const left = count();
     if (left > 0) console.warn(`millrace-client: no node has confirmed ${left} calls, so the bill may differ`);
     return left;
   }
 
   /**
    * @param {object} subject One permit, or a list of `permits`.
-   * @param {API.Permit | undefined} permit The first one.
+   * @param {readonly API.Permit[]} permits
    * @param {string} rules The names of all their rules.
-   * @param {API.AcquireOptions} options
+   * @param {API.AcquireOptions & { [DEFAULT_TIMEOUT_MS]?: number }} options
    * @returns {Promise<API.UndoableDecision>}
    */
-  async #acquire(subject, permit, rules, options) {
+  async #acquire(subject, permits, rules, options) {
     const { signal, timeoutMs, waitMs, idempotencyKey, exactlyOnce, failFast, ...fields } = checkOptions(options);
     const body = { ...fields, ...subject };
     const takes = !isLook(body);
@@ -279,10 +289,13 @@ export class Client {
         automaticId: receipt?.automaticId,
         isMetered: kind === "meter",
         waitMs,
-        delayingRule: permit?.rule,
+        delayingRule: permits[0]?.rule,
         signal,
         timeoutMs,
-        failFast: failFast && permit,
+        defaultTimeoutMs: options[DEFAULT_TIMEOUT_MS],
+        failFast,
+        permits,
+        isLook: !takes,
       });
     } finally {
       if (answer?.status !== 200) receipt?.disown(answer, kind === "guard");
@@ -310,7 +323,7 @@ export class Client {
     const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], receipt, signal, timeoutMs };
     let answer;
     try {
-      answer = await this.#cluster.ask({ ...request, ...identity, failFast: failFast && permits[0] });
+      answer = await this.#cluster.ask({ ...request, ...identity, failFast, permits });
     } finally {
       // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
       if (answer?.status !== 200 || answer.body.isolated) receipt.disown(answer);

@@ -15,7 +15,7 @@ import { patienceMs, prepare, requestTo, sendAlone } from "./requests.js";
 import { pause } from "./signals.js";
 import { SlowRefusals } from "./slow-refusals.js";
 import { Transport } from "./transport.js";
-import { hasVerdict, isFull, problemIn, unlessFull } from "./verdicts.js";
+import { hasVerdict, problemIn, unlessFull } from "./verdicts.js";
 
 const TIMEOUT_MS = 10_000;
 /** How many timeouts a call may wait for a place, if nobody has asked for haste and the nodes keep deciding. */
@@ -49,7 +49,10 @@ const PROMPT_MS = 250;
  * @property {boolean} [large] A healthy node may need longer for it than `attemptTimeoutMs`.
  * @property {boolean} [background] The pauses between attempts do not keep the process alive.
  * @property {"first" | "free"} [lane] It gets the next place before other calls, or it needs no place.
- * @property {Permit | false} [failFast] It fails at once in a known outage. The probes may ask about this permit.
+ * @property {boolean} [failFast] It fails at once in a known outage.
+ * @property {readonly Permit[]} [permits] Those of an acquire or a reservation. In an outage, probes ask about them.
+ * @property {boolean} [isLook] It is an acquire that takes no tokens.
+ * @property {number} [defaultTimeoutMs] It applies if neither the call nor the client has a `timeoutMs`.
  *
  * @typedef {CallOptions & { once?: boolean }} Sending
  *
@@ -69,6 +72,8 @@ const PROMPT_MS = 250;
 /** Repeats a call, at one node after the other, until it has a verdict. */
 export class Cluster {
   backlog = new Backlog();
+  /** The undos of refusals have room of their own, so that a refused flood displaces no other undo. */
+  refusals = new Backlog();
   /** For undos that probably change nothing. Nobody waits for them. */
   precautions = new Backlog({ isQuiet: true });
   slowRefusals = new SlowRefusals();
@@ -85,7 +90,7 @@ export class Cluster {
    * @type {Map<string, number>}
    */
   #delaying = new Map();
-  #outage = new Outage((permit) => this.#probe(permit));
+  #outage = new Outage({ look: (permit) => this.#look(permit), readiness: (node) => this.#readiness(node?.url) });
   #timeoutMs;
   #attemptTimeoutMs;
   /** Processes that make only one call do not all ask the same node. */
@@ -116,7 +121,7 @@ export class Cluster {
   async ask(asked) {
     const call = prepare(asked);
     if (call.once) return this.#askOnce(call);
-    const { signal, timeoutMs = this.#timeoutMs ?? TIMEOUT_MS } = call;
+    const { signal, timeoutMs = this.#timeoutMs ?? call.defaultTimeoutMs ?? TIMEOUT_MS } = call;
     checkTimeout("timeoutMs", timeoutMs);
     signal?.throwIfAborted();
     this.#failIfAway(call);
@@ -183,6 +188,7 @@ export class Cluster {
       return true;
     };
     if (await places.wait(call.lane === "first", timeoutMs, waitsAgain, call.signal)) return;
+    this.#failIfAway(call);
     const problem = `the call was not sent: others took all places for ${Math.round(waits * timeoutMs)} ms`;
     if (!this.#nodes.hasReady) throw this.#unavailable(call, verdicts, `${problem}, and no node is ready`);
     const remedy = "make fewer calls at once, or raise 'timeoutMs' or 'maxInFlight'";
@@ -259,13 +265,13 @@ export class Cluster {
         return `status ${status}, ${body.detail ?? "not an answer of Millrace"}`;
       }
       receipt.unanswered--;
-      const problem = problemIn(body);
-      // Even a node that is cut off can tell that a call is wrong.
-      if (!call.mayBeIgnored && (problem === undefined || isFull(problem))) this.#outage.noteVerdict();
       if (!call.mayBeIgnored) this.#nodes.note(node, Health.ready);
       if (reply.isFromLeader !== undefined) this.#nodes.noteLeader(node, reply.isFromLeader);
       const isPrompt = performance.now() - sentAt.steady < PROMPT_MS;
-      return { status, headers, body, problem, node, sentAt, isPrompt, isOnlyCopy: isPrompt && call.attempts === 1 };
+      const isOnlyCopy = isPrompt && call.attempts === 1;
+      const answer = { status, headers, body, problem: problemIn(body), node, sentAt, isPrompt, isOnlyCopy };
+      this.#outage.noteAnswer(call, answer);
+      return answer;
     } catch (error) {
       const { node } = attempt;
       if (!node || wasNeverSent(error)) receipt.unanswered--;
@@ -294,25 +300,28 @@ export class Cluster {
   }
 
   /** @type {(call: Call) => void} */
-  #failIfAway({ failFast, idempotencyKey }) {
-    const reasons = failFast && this.#outage.reasonsFor(failFast);
-    if (reasons) throw new Unavailable(`the cluster is still away; for an earlier call, ${reasons}`, idempotencyKey);
+  #failIfAway(call) {
+    const reasons = call.failFast && this.#outage.reasonsFor(call);
+    if (!reasons) return;
+    throw new Unavailable(`the cluster is still away; for an earlier call, ${reasons}`, call.idempotencyKey);
   }
 
   /** @type {(call: Call, verdictsAtStart: number, message: string) => Unavailable} */
-  #unavailable({ failFast, idempotencyKey }, verdictsAtStart, message) {
-    if (failFast) this.#outage.noteTimeout(failFast, verdictsAtStart, message);
-    return new Unavailable(message, idempotencyKey);
+  #unavailable(call, verdictsAtStart, message) {
+    if (call.failFast) this.#outage.noteTimeout(call, verdictsAtStart, message);
+    return new Unavailable(message, call.idempotencyKey);
   }
 
-  /**
-   * Looks at a key, which counts nothing. `/readyz` would not do: a node that is cut off may decide by `onIsolation`.
-   * @type {(permit: Permit) => Promise<unknown>}
-   */
-  #probe({ rule, key }) {
-    const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body: { rule, key, cost: 0 } };
-    const attempt = { call: prepare(call), turn: this.#turn++, waitMs: 0, timeoutMs: this.#attemptTimeoutMs };
-    return this.#attempt(attempt).catch(() => {});
+  /** @type {(permit: Permit) => Promise<Answer | undefined>} */
+  async #look({ rule, key, plan }) {
+    const body = { rule, key, plan, cost: 0 };
+    try {
+      const call = prepare({ method: "POST", path: "/v1/acquire", expects: ["allowed"], body, isLook: true });
+      const outcome = await this.#attempt({ call, turn: this.#turn++, waitMs: 0, timeoutMs: this.#attemptTimeoutMs });
+      return typeof outcome === "object" ? outcome : undefined;
+    } catch {
+      return undefined;
+    }
   }
 
   /** @type {(ids: string[]) => Promise<unknown>} */
@@ -326,10 +335,17 @@ export class Cluster {
   }
 
   /** @type {(url: URL) => Promise<number>} */
-  #health(url) {
+  async #health(url) {
+    const status = await this.#readiness(url);
+    if (status === undefined) return Health.silent;
+    return status === 200 ? Health.ready : Health.notReady;
+  }
+
+  /** @type {(url?: URL) => Promise<number | undefined>} */
+  #readiness(url = this.#nodes.chooseInTurn(this.#turn++).url) {
     return this.#transport.send(url, { method: "GET", path: "/readyz" }, this.#attemptTimeoutMs).then(
-      ({ status }) => (status === 200 ? Health.ready : Health.notReady),
-      () => Health.silent,
+      ({ status }) => status,
+      () => undefined,
     );
   }
 }

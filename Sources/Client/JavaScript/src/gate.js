@@ -1,13 +1,16 @@
 // What all middleware has in common: it decides what happens to a request, and knows no kind of response.
 /** @import * as API from "millrace-client" */
 import { Admission, admissionsOf } from "./admission.js";
-import { Client } from "./client.js";
+import { Client, DEFAULT_TIMEOUT_MS } from "./client.js";
 import { checkNoOthers, checkOptions } from "./encoding.js";
 import { ClusterFull, InvalidCall, Overloaded, Unavailable, warnOnce } from "./errors.js";
 import { fitted } from "./labels.js";
 import { permitFinder, resolve } from "./permits.js";
 import { problem, refusal } from "./responses.js";
 import { Stacking } from "./stacking.js";
+
+/** It outlasts a failover. A visitor who passes in any case should wait no longer. */
+const FAIL_OPEN_TIMEOUT_MS = 2_000;
 
 /**
  * @typedef {object} Visit
@@ -43,6 +46,7 @@ export function gate(client, options) {
   const counts = countIf && forgiving(countIf);
   const stacking = new Stacking(client);
   const warnOfOutage = warnOnce();
+  const haste = failOpen && { [DEFAULT_TIMEOUT_MS]: FAIL_OPEN_TIMEOUT_MS };
 
   /** @type {(visit: Visit) => Promise<Outcome>} */
   async function decide(visit) {
@@ -103,7 +107,7 @@ export function gate(client, options) {
    * @param {AbortSignal | undefined} signal
    */
   function call(first, more, options, signal) {
-    const settings = { priority, timeoutMs, failFast: true, ...options };
+    const settings = { priority, timeoutMs, failFast: true, ...haste, ...options };
     const { rule, key, ...terms } = first;
     if (more.length === 0) return client.acquire(rule, key, { ...terms, ...settings, waitMs, signal });
     return /** @type {Required<API.Acquirer>} */ (client).acquireAll([first, ...more], settings);

@@ -128,6 +128,14 @@ export class Nodes {
   }
 
   /**
+   * Each node in turn, whatever its health.
+   * @type {(turn: number) => Node}
+   */
+  chooseInTurn(turn) {
+    return inTurn(this.#all, turn, []);
+  }
+
+  /**
    * Finds a node's health in the background, unless there is recent news of it.
    * @type {(node: Node) => void}
    */

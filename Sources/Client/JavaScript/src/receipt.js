@@ -66,9 +66,12 @@ export class Receipt {
    * @param {boolean} [isGuarded] Its rules have so far ignored an automatic id. They may have become meters.
    */
   disown(answer, isGuarded) {
-    const { backlog, precautions, slowRefusals } = this.#cluster;
-    if (this.unanswered > 0) this.undoLater(isGuarded ? precautions : backlog);
-    else if (!isGuarded && slowRefusals.needsUndo(answer)) this.undoLater();
+    const { backlog, refusals, precautions, slowRefusals } = this.#cluster;
+    if (this.unanswered === 0 && (isGuarded || !slowRefusals.needsUndo(answer))) return;
+    // The cluster would have replayed an attempt that had counted. A node that is cut off cannot know of one.
+    const isRefused = answer?.status === 429 && !answer.body.isolated;
+    if (isGuarded) this.undoLater(precautions);
+    else this.undoLater(isRefused ? refusals : backlog);
   }
 
   undoLater(backlog = this.#cluster.backlog) {

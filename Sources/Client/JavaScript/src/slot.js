@@ -19,6 +19,7 @@ export class Slot {
   allowed = true;
   #cluster;
   #path;
+  #failFast;
   #leaseMs;
   #sentAt;
   #lost = new AbortController();
@@ -27,10 +28,10 @@ export class Slot {
 
   /**
    * Starts to renew a slot that a node has granted.
-   * @type {(cluster: Cluster, answer: Answer, options: API.CallOptions) => Promise<Slot>}
+   * @type {(cluster: Cluster, answer: Answer, options: API.CallOptions & API.FailFastOption) => Promise<Slot>}
    */
   static async keep(cluster, answer, options) {
-    const slot = new Slot(cluster, answer);
+    const slot = new Slot(cluster, answer, options.failFast);
     // After a long wait for the slot, the client cannot know how much of the lease is left.
     if (slot.#msUntilRenewal <= 0) {
       try {
@@ -47,8 +48,9 @@ export class Slot {
   /**
    * @param {Cluster} cluster
    * @param {Answer} answer
+   * @param {boolean | undefined} failFast Its release does not wait in a known outage.
    */
-  constructor(cluster, { body, sentAt }) {
+  constructor(cluster, { body, sentAt }, failFast) {
     /** @type {string} */
     this.id = body.id;
     /** @type {number} */
@@ -57,6 +59,7 @@ export class Slot {
     this.generation = body.generation;
     this.signal = this.#lost.signal;
     this.#cluster = cluster;
+    this.#failFast = failFast;
     this.#path = `/v1/slots/${encodeURIComponent(this.id)}`;
     this.#leaseMs = Number(body.leaseMs);
     this.#sentAt = sentAt;
@@ -71,7 +74,7 @@ export class Slot {
   async release() {
     const wasHeld = this.held;
     this.#ended.abort();
-    const call = { method: "DELETE", path: this.#path, expects: ["givenBack"] };
+    const call = { method: "DELETE", path: this.#path, expects: ["givenBack"], failFast: this.#failFast };
     const releasing = this.#cluster.ask({ ...call, lane: "free", background: !wasHeld }).catch(() => {});
     // A lost slot may still be ours at the cluster, but its caller need not wait for nodes that did not answer before.
     if (wasHeld) await releasing;

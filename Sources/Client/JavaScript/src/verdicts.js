@@ -36,6 +36,12 @@ export const problemIn = ({ type }) => (type === undefined ? undefined : /^urn:m
  */
 export const isFull = (problem) => problem === "journal-full" || problem === "ids-full";
 
+/**
+ * Even a node that is cut off can tell that a call is wrong, so most problems do not show that it decides.
+ * @type {(answer: Answer) => boolean}
+ */
+export const showsDecision = ({ problem }) => problem === undefined || problem === "no-free-slot" || isFull(problem);
+
 /** @type {(answer: Answer, call: Call) => Answer} */
 export function unlessFull(answer, { idempotencyKey }) {
   const { problem, body } = answer;

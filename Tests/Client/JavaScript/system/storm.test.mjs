@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { connect, createServer } from "node:net";
 import { after, before, test } from "node:test";
 import { Cluster } from "../support/cluster.mjs";
-import { all, eventually, freePort, serve } from "../support/helpers.mjs";
+import { all, eventually, freePort, serve, sleep } from "../support/helpers.mjs";
 import { Client, Connections, express, rateLimit, testCluster } from "../support/package.mjs";
 
 let cluster;
@@ -36,7 +36,13 @@ test("an overloaded client is billed only for the calls that it has admitted", a
 });
 
 test("behind one address, calls leave a node that is cut off; without another, visitors pass until it is back", async (t) => {
-  const other = await Cluster.start({ rules: "rules: [{name: api, quota: 100000000/1000d}]" });
+  const other = await Cluster.start({
+    rules: `
+rules:
+  - {name: api, quota: 100000000/1000d}
+  - {name: open, rate: 1000/s, onIsolation: allow}
+  - {name: guard, rate: 1000/s}`,
+  });
   t.after(() => other.stop());
   let target = other.addresses[0];
   const balancer = createServer((socket) => {
@@ -78,8 +84,23 @@ test("behind one address, calls leave a node that is cut off; without another, v
 
   assert.deepEqual([await isCounted(), await isCounted()], [false, false]);
   assert.match(errors[1].message, /still away/);
+
+  // The node that is left answers one rule by its `onIsolation`, and looks at the keys that it has owned.
+  const both = new Client(other.addresses, { timeoutMs: 3_000 });
+  const ask = (rule, key) => both.acquire(rule, key, { failFast: true }).catch((error) => error);
+  const isOpen = async () => (await ask("open", "ann")).isolated;
+  await eventually(isOpen);
+  await ask("api", "ann");
+  for (let i = 0; i < 12; i++) {
+    await eventually(isOpen);
+    await both.acquire("guard", `key-${i}`, { cost: 0, timeoutMs: 200 }).catch(() => {});
+    assert.match((await ask("api", "ann")).message, /still away/);
+    await sleep(100);
+  }
+
   await other.restart(1, 2);
   await eventually(isCounted);
+  await eventually(async () => (await ask("api", "ann")).allowed);
 });
 
 test("real nodes take an idempotency key in a batch for the one that a lone call has sent", async (t) => {
