@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually, stopTheClock } from "./support/helpers.mjs";
+import { eventually, run, stopTheClock } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
-import { Client, Unavailable } from "./support/package.mjs";
+import { Client, entry, Unavailable } from "./support/package.mjs";
 import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const burst = (client, keys, options) => Promise.all([...keys].map((key) => client.acquire("api", key, options)));
@@ -19,6 +19,19 @@ test("a lone call keeps its own request, and needs no timer", async (t) => {
   for (const key of "abc") assert.ok((await client.acquire("api", key)).allowed);
   t.mock.timers.reset();
   assert.deepEqual([keysOf(node), node.batches], [[..."abc"], []]);
+});
+
+test("a client that was imported under faked timers works after their reset", async (t) => {
+  const node = await mockNode(t);
+  const script = `
+    import { mock } from "node:test";
+    mock.timers.enable();
+    const { Client } = await import("${entry}");
+    mock.timers.reset();
+    const client = new Client("${node.address}", ${JSON.stringify(patient)});
+    await Promise.all(["a", "b"].map((key) => client.acquire("api", key)));`;
+  await run(process.execPath, ["--input-type=module", "-e", script]);
+  assert.deepEqual(sizesOf(node), [2]);
 });
 
 test("each joined call gets what it would get alone", async (t) => {

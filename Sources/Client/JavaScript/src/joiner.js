@@ -17,11 +17,14 @@ const OVERDUE_MS = 100;
 /** So many calls are divided between two requests. The client then works on one while the nodes work on the other. */
 const SHARED_FROM = 32;
 
+const scheduler = nodeModule("timers/promises")?.scheduler;
+
 /**
- * Runs an action after the other events of this turn. An application's tests may replace the global `setImmediate`.
+ * Runs an action after the other events of this turn. An application's tests may replace each `setImmediate`, even
+ * while this module is imported, but they leave the scheduler's `yield` alone.
  * @type {(action: () => void) => unknown}
  */
-const soon = nodeModule("timers")?.setImmediate ?? ((action) => Promise.resolve().then(action));
+const soon = (action) => (scheduler?.yield?.() ?? Promise.resolve()).then(action);
 
 /**
  * @typedef {object} Waiter
