@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually, sleep, stopTheClock } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, refused, remembered } from "./support/mock.mjs";
-import { Client, Unavailable } from "./support/package.mjs";
+import { Client, entry, Unavailable } from "./support/package.mjs";
 import { inVirtualTime } from "./support/virtual-time.mjs";
 
 const undone = { body: { outcome: "undone" } };
@@ -29,6 +29,21 @@ test("each acquire with a cost has a new automatic id, which its attempts share"
   await client.acquire("api", "ann", { idempotencyKey: "job" });
   await client.charge("api", "ann", 1, { timeoutMs: 100 }).catch(() => {});
   assert.ok(node.calls.slice(203).every((call) => !call.headers["millrace-call"]));
+});
+
+test("copies of an idle process draw different ids, even if their random generators agree", async (t) => {
+  const clock = stopTheClock(t);
+  t.mock.method(Date, "now", () => 0);
+  t.mock.method(crypto, "getRandomValues", (bytes) => bytes.fill(7));
+  t.mock.method(crypto, "randomUUID", () => "00000000-0000-4000-8000-000000000000");
+  const copies = await Promise.all([1, 2].map((n) => import(new URL(`ids.js?copy=${n}`, entry))));
+  for (const { identify } of copies) for (const _ of [1, 2]) identify(undefined, false);
+  await new Promise(setImmediate);
+  const [first, second] = copies.map(({ identify, uuid }) => {
+    clock.now += 0.001;
+    return [identify(undefined, false).automaticId, identify(undefined, true).automaticId, uuid()];
+  });
+  for (const [i, id] of first.entries()) assert.notEqual(id, second[i]);
 });
 
 test("an id that any rule must use is in both fields", async (t) => {

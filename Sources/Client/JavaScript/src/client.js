@@ -18,7 +18,7 @@ import {
 } from "./encoding.js";
 import { Refused } from "./errors.js";
 import { Hold } from "./hold.js";
-import { identify } from "./ids.js";
+import { identify, uuid } from "./ids.js";
 import { Kinds } from "./kinds.js";
 import { journal, notices, rows } from "./lists.js";
 import { isLook, Receipt, undoable } from "./receipt.js";
@@ -33,7 +33,7 @@ import { Slot } from "./slot.js";
  */
 function splitChange(options) {
   const { signal, timeoutMs, idempotencyKey, ...fields } = checkOptions(options);
-  return { call: { signal, timeoutMs, idempotencyKey: idempotencyKey ?? crypto.randomUUID() }, fields };
+  return { call: { signal, timeoutMs, idempotencyKey: idempotencyKey ?? uuid() }, fields };
 }
 
 /** By default, `close` gives up if no chore is confirmed for this long, and after ten times as long in any case. */

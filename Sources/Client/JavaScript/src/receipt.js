@@ -4,7 +4,7 @@
 import { bodyOf } from "./answers.js";
 import { checkNoOthers, checkOptions, json } from "./encoding.js";
 import { InvalidCall, Unavailable } from "./errors.js";
-import { insisted, isPassedBack } from "./ids.js";
+import { insisted, isPassedBack, uuid } from "./ids.js";
 import { Ticket } from "./ticket.js";
 
 /** One invocation of an acquire or a reservation that has an id, and the means to take it back. */
@@ -33,7 +33,7 @@ export class Receipt {
     this.idempotencyKey = idempotencyKey;
     this.automaticId = automaticId;
     /** All attempts with an idempotency key send this as `Millrace-Attempt`. An automatic id has one invocation. */
-    this.attempt = idempotencyKey === undefined ? undefined : (automaticId ?? crypto.randomUUID());
+    this.attempt = idempotencyKey === undefined ? undefined : (automaticId ?? uuid());
     this.#isLook = isLook(body);
   }
 
