@@ -105,10 +105,16 @@ export class Client {
 }
 
 export interface ClientOptions {
-  /** The access token, if the nodes ask for one. */
-  token?: string | undefined;
-  /** The cluster's own certificate authority: the content of its PEM file. With it, all nodes are called over TLS. */
-  ca?: string | Uint8Array | undefined;
+  /**
+   * The access token, if the nodes ask for one, or the `file:` URL of a file that has it. If you replace that file, the
+   * client uses the new one after at most a second.
+   */
+  token?: string | URL | undefined;
+  /**
+   * The cluster's own certificate authority: the content of its PEM file, or a `file:` URL as for `token`. With it, all
+   * nodes are called over TLS.
+   */
+  ca?: string | Uint8Array | URL | undefined;
   /**
    * Makes each `acquire` count once or be undone under guards too. Such a call needs the cluster's log.
    * Meters need no setting, and `false` does not change them.
@@ -773,16 +779,17 @@ export type RequestLabels = Readonly<Record<string, string | null | undefined>>;
  * Middleware for `Request` and `Response`, as in Next.js, Hono and Deno. It answers a refusal itself. Otherwise it
  * calls `next`, and adds the `RateLimit` fields to that response. `next` gets no decision if nothing was counted.
  *
- * The functions in the options also get `context`.
+ * The functions in the options also get `context`. In Bun, `next` returns nothing after `server.upgrade`, which counts
+ * as the status 101.
  */
 export function rateLimitFetch<Incoming extends Request = Request, Context = unknown>(
   client: Acquirer,
   options: FetchLimitOptions<Incoming, Context>,
-): (
+): <Result extends Response | undefined = Response>(
   request: Incoming,
-  next: (decision: UndoableDecision | undefined) => Response | Promise<Response>,
+  next: (decision: UndoableDecision | undefined) => Result | Promise<Result>,
   context?: Context,
-) => Promise<Response>;
+) => Promise<Response | Extract<Result, undefined>>;
 
 export interface FetchLimitOptions<Request, Context>
   extends Omit<RateLimitOptions<Request>, "key" | "permits" | "cost" | "plan" | "labels"> {

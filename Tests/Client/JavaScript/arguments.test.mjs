@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
-import { all } from "./support/helpers.mjs";
+import { all, stopTheClock, temporaryFolder } from "./support/helpers.mjs";
 import { allowed, hangUp, inTurn, mockNode, patient, problem } from "./support/mock.mjs";
 import { Client, MillraceError, rateLimit, rateLimitFetch } from "./support/package.mjs";
 
@@ -77,7 +80,7 @@ test("every call checks its keys", async (t) => {
 });
 
 test("wrong settings fail at once", () => {
-  const ca = "-----BEGIN CERTIFICATE-----";
+  const ca = "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----";
   for (const [nodes, options] of [
     [undefined],
     [[]],
@@ -86,6 +89,9 @@ test("wrong settings fail at once", () => {
     ["a:port"],
     ["http://a:1", { ca }],
     ["a:1", { ca: "authority.pem" }],
+    ["a:1", { ca: ca.slice(0, 28) }],
+    ["a:1", { ca: new URL("missing.pem", import.meta.url) }],
+    ["a:1", { token: new URL(import.meta.url) }],
     ["a:1", { token: "" }],
     ["a:1", { timeoutMs: 0 }],
     ["a:1", { maxInFlight: 0 }],
@@ -136,6 +142,27 @@ test("the token is sent, and shows nowhere", async (t) => {
   assert.equal(node.calls[0].headers.authorization, `Bearer ${token}`);
   const shown = inspect(things, { depth: null, showHidden: true, getters: true }) + JSON.stringify(things);
   assert.doesNotMatch(shown, /secret/);
+});
+
+test("a token's file is read again after a second, and its last token stays while it is broken", async (t) => {
+  const [clock, warn] = [stopTheClock(t), t.mock.method(console, "warn", () => {})];
+  const [node, token] = [await mockNode(t), pathToFileURL(join(temporaryFolder(), "token"))];
+  writeFileSync(token, "first\n");
+  const client = new Client(node.address, { ...patient, token });
+  for (const [content, laterMs, sent] of [
+    ["\ufeffsecond\r\n", 990, "first"],
+    ["\ufeffsecond\r\n", 20, "second"],
+    ["", 1_010, "second"],
+    [undefined, 1_010, "second"],
+    [Buffer.from("\ufeffthird\r\n", "utf16le"), 1_010, "third"],
+  ]) {
+    if (content === undefined) rmSync(token);
+    else writeFileSync(token, content);
+    clock.now += laterMs;
+    await client.acquire("api", "ann");
+    assert.equal(node.calls.at(-1).headers.authorization, `Bearer ${sent}`);
+  }
+  assert.equal(warn.mock.callCount(), 1);
 });
 
 test("a list goes on after an empty page, and warns that keys are missing", async (t) => {

@@ -18,7 +18,7 @@ export class Connections {
   /** @type {Map<URL, Pool>} */
   #pools = new Map();
 
-  /** @param {string | undefined} ca */
+  /** @param {(() => string) | undefined} ca Gives the authority to trust now. */
   constructor(ca) {
     if (!nodeModule("https")) throw new InvalidCall("the option 'ca' needs Node.js");
     this.#ca = ca;
@@ -26,9 +26,9 @@ export class Connections {
 
   /** @type {(node: URL, request: Request, signal: AbortSignal) => Promise<Response>} */
   send(node, request, signal) {
-    const pool = this.#pools.get(node) ?? new Pool(node, this.#ca);
+    const pool = this.#pools.get(node) ?? new Pool(node);
     this.#pools.set(node, pool);
-    return pool.send(request, signal);
+    return pool.send(request, this.#ca?.(), signal);
   }
 }
 
@@ -40,19 +40,19 @@ class Pool {
   /** @type {Map<string, number>} */
   #failedAt = new Map();
 
-  /**
-   * @param {URL} url
-   * @param {string | undefined} ca
-   */
-  constructor(url, ca) {
+  /** @param {URL} url */
+  constructor(url) {
     this.#url = url;
     this.#module = nodeModule(url.protocol.slice(0, -1));
     const lookup = this.#lookUp.bind(this);
-    this.#agent = new this.#module.Agent({ ca, keepAlive: true, timeout: IDLE_MS, autoSelectFamily: true, lookup });
+    this.#agent = new this.#module.Agent({ keepAlive: true, timeout: IDLE_MS, autoSelectFamily: true, lookup });
   }
 
-  /** @type {(request: Request, signal: AbortSignal) => Promise<Response>} */
-  send({ body, hasFailed, ...request }, signal) {
+  /**
+   * The agent reuses a connection only for the authority that has checked it.
+   * @type {(request: Request, ca: string | undefined, signal: AbortSignal) => Promise<Response>}
+   */
+  send({ body, hasFailed, ...request }, ca, signal) {
     return new Promise((resolve, reject) => {
       /** @type {string | undefined} */
       let address;
@@ -61,7 +61,7 @@ class Pool {
         this.#leave(address);
         reject(error);
       };
-      const sent = this.#module.request(this.#url, { ...request, agent: this.#agent });
+      const sent = this.#module.request(this.#url, { ...request, ca, agent: this.#agent });
       // This runs before the caller's next attempt, and the request's own error does not.
       signal.addEventListener("abort", () => {
         if (signal.reason.name !== "AbortError") this.#leave(address);

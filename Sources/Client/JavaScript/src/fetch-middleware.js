@@ -7,6 +7,7 @@ import { InvalidCall } from "./errors.js";
 import { gate } from "./gate.js";
 import { addFields } from "./responses.js";
 
+const Bun = Reflect.get(globalThis, "Bun");
 const { AsyncLocalStorage } = Reflect.get(globalThis, "process")?.getBuiltinModule?.("node:async_hooks") ?? globalThis;
 
 /**
@@ -46,9 +47,15 @@ export function rateLimitFetch(client, options) {
     let [status, isWatched] = [500, false];
     try {
       const handle = () => next(/** @type {any} */ (decision));
-      const response = withFields(await (enclosing ? enclosing.run(original, handle) : handle()), outcome);
+      const result = await (enclosing ? enclosing.run(original, handle) : handle());
+      // Bun's handlers return nothing when they have accepted a WebSocket.
+      if (Bun && result === undefined) {
+        status = 101;
+        return /** @type {any} */ (result);
+      }
+      const response = withFields(/** @type {Response} */ (result), outcome);
       status = response.status;
-      if (!admission || !options.countIf || !response.body) return response;
+      if (!admission || !options.countIf || isWholeInBun(response) || !response.body) return response;
       isWatched = true;
       return watched(response, admission, request.signal);
     } catch (thrown) {
@@ -78,6 +85,14 @@ function statusOf(thrown) {
   // Next.js ends the digests of `redirect()` and `notFound()` with the status.
   return Number(/^NEXT_.*;(\d{3});?$/s.exec(thrown?.digest)?.[1] ?? 500);
 }
+
+/**
+ * Whether Bun has the whole body in memory, so that it cannot fail. Bun chooses a text's `Content-Type` only when it
+ * sends it, and no longer can once `body` was read. Only its description of a response tells a text from a stream.
+ * @type {(response: Response) => boolean}
+ */
+const isWholeInBun = (response) =>
+  Boolean(Bun) && !response.headers.has("Content-Type") && /^ {2}Blob \(/m.test(Bun.inspect(response));
 
 /**
  * A body that fails before its first chunk is a 500, unless it fails because the visitor has left.

@@ -1,5 +1,5 @@
 import { Connections } from "./connections.js";
-import { InvalidCall } from "./errors.js";
+import { authorityFrom, tokenFrom } from "./credentials.js";
 import { afterAttentiveMs, onAbort, unlessAborted } from "./signals.js";
 
 /**
@@ -24,6 +24,9 @@ const IDENTITY = globalThis.navigator?.userAgent?.startsWith("Mozilla/")
   ? {}
   : { "User-Agent": `millrace-javascript/${VERSION}` };
 
+/** @type {Record<string, string>} */
+const COMMON_FIELDS = { Accept: "application/json, application/problem+json", ...IDENTITY };
+
 /** Other runtimes only imitate Node's modules. Node.js 20 has no `navigator`. */
 const isNode =
   Boolean(Reflect.get(globalThis, "process")?.getBuiltinModule) &&
@@ -36,28 +39,18 @@ const isNode =
  * client only, or leave an address that has failed for another of the same name.
  */
 export class Transport {
-  /** @type {Record<string, string>} */
-  #headers = { Accept: "application/json, application/problem+json", ...IDENTITY };
+  #token;
   /** @type {Connections | undefined} */
   #connections;
 
   /**
-   * @param {string | undefined} token
-   * @param {string | Uint8Array | undefined} ca
+   * @param {string | URL | undefined} token
+   * @param {string | Uint8Array | URL | undefined} ca
    */
   constructor(token, ca) {
-    if (token !== undefined) {
-      // The error of `fetch` would quote the token.
-      if (typeof token !== "string" || !/^[ -~]+$/.test(token.trim())) {
-        throw new InvalidCall("'token' must be one line of ASCII text; omit it if the nodes ask for none");
-      }
-      this.#headers.Authorization = `Bearer ${token.trim()}`;
-    }
-    const pem = ca instanceof Uint8Array ? new TextDecoder().decode(ca) : ca;
-    if (pem !== undefined && !String(pem).includes("-----BEGIN ")) {
-      throw new InvalidCall("'ca' must be the content of a PEM file, not its name");
-    }
-    if (isNode || pem !== undefined) this.#connections = new Connections(pem);
+    this.#token = token === undefined ? undefined : tokenFrom(token);
+    const authority = ca === undefined ? undefined : authorityFrom(ca);
+    if (isNode || authority) this.#connections = new Connections(authority);
   }
 
   /**
@@ -73,7 +66,9 @@ export class Transport {
     const forget = onAbort(signal, () => attempt.abort());
     const giveUp = () => attempt.abort(new Error(`no answer within ${Math.round(waitMs + timeoutMs)} ms`));
     const stopClock = afterAttentiveMs(waitMs, timeoutMs, giveUp);
-    const whole = { ...request, path, headers: { ...this.#headers, ...request.headers } };
+    const headers = { ...COMMON_FIELDS, ...request.headers };
+    if (this.#token) headers.Authorization = `Bearer ${this.#token()}`;
+    const whole = { ...request, path, headers };
     try {
       const response = this.#connections?.send(node, whole, attempt.signal) ?? fetched(node, whole, attempt.signal);
       // Bun's `fetch` ignores the signal while it waits for others.

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { binary } from "../support/cluster.mjs";
-import { run, temporaryFolder } from "../support/helpers.mjs";
+import { freePort, run, temporaryFolder } from "../support/helpers.mjs";
 import { mockNode, patient, remembered, silence } from "../support/mock.mjs";
 import { entry, testCluster } from "../support/package.mjs";
 
@@ -12,7 +12,10 @@ const runtimes = { bun: ["run"], deno: ["run", "--no-config", "--v8-flags=--expo
 
 async function printedBy(runtime, program) {
   const cwd = temporaryFolder();
-  writeFileSync(join(cwd, "main.mjs"), `import { Client } from "${entry}";\n${program}\nprocess.exit();`);
+  writeFileSync(
+    join(cwd, "main.mjs"),
+    `import { Client, rateLimitFetch } from "${entry}";\n${program}\nprocess.exit();`,
+  );
   const env = { PATH: process.env.PATH, HOME: cwd, NO_COLOR: "1", DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1" };
   return (await run(runtime, [...runtimes[runtime], "main.mjs"], { cwd, env })).stdout;
 }
@@ -50,3 +53,28 @@ for (const runtime of Object.keys(runtimes)) {
     assert.equal(await printedBy(runtime, program), "Unavailable\n");
   });
 }
+
+test("in Bun, countIf keeps a text's type, bills a WebSocket, and undoes a stream that fails at once", async (t) => {
+  const node = await mockNode(t, () => remembered({ outcome: "undone" }));
+  const program = `
+    const client = new Client("${node.address}", ${JSON.stringify(patient)});
+    const key = (request) => new URL(request.url).pathname;
+    const limit = rateLimitFetch(client, { rule: "api", key, countIf: (status) => status < 500 });
+    const server = Bun.serve({
+      hostname: "127.0.0.1",
+      port: ${await freePort()},
+      fetch: (request) => limit(request, () => (server.upgrade(request) ? undefined : new Response("text"))),
+      websocket: { open: (socket) => socket.send("hello"), message() {} },
+    });
+    const type = (await fetch(server.url + "text")).headers.get("Content-Type");
+    const socket = new WebSocket("ws://" + server.url.host + "/socket");
+    console.log(type, await new Promise((resolve) => (socket.onmessage = ({ data }) => resolve(data))));
+    const failing = () => new Response(new ReadableStream({ pull: (controller) => controller.error("failed") }));
+    await (await limit(new Request("http://a.test/stream"), failing)).text().catch(() => {});
+    await client.close({ timeoutMs: 60_000 });`;
+  assert.equal(await printedBy("bun", program), "text/plain;charset=utf-8 hello\n");
+  assert.deepEqual(
+    node.calls.map(({ line, body }) => `${line.split("/").at(-1)} ${body.key}`),
+    ["acquire /text", "acquire /socket", "acquire /stream", "undo /stream"],
+  );
+});

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { Cluster } from "../support/cluster.mjs";
 import { all, stopTheClock } from "../support/helpers.mjs";
 import { patient } from "../support/mock.mjs";
@@ -37,6 +40,7 @@ function giveUpAtAFailure(t) {
     response.catch(() => (clock.now += patient.timeoutMs));
     return response;
   });
+  return clock;
 }
 
 test("only the client that was given the authority trusts it", async (t) => {
@@ -47,6 +51,20 @@ test("only the client that was given the authority trusts it", async (t) => {
     const asking = new Client(urls, { ...patient, token: cluster.tokens.decide, ca }).keyState("api", "ann");
     await assert.rejects(asking, { name: "Unavailable", message: /certificate/ });
   }
+});
+
+test("a client follows the file of its authority, and then uses no connection of the former one", async (t) => {
+  const [clock, ca] = [giveUpAtAFailure(t), pathToFileURL(join(cluster.folder, "trusted.pem"))];
+  writeFileSync(ca, cluster.otherCA);
+  const client = new Client(cluster.addresses[0], { ...patient, token: cluster.tokens.admin, ca });
+  function askWith(authority) {
+    writeFileSync(ca, authority);
+    clock.now += 1_010;
+    return client.keyState("api", "ann");
+  }
+  await assert.rejects(askWith(cluster.otherCA), /certificate/);
+  assert.equal((await askWith(cluster.ca)).key, "ann");
+  await assert.rejects(askWith(cluster.otherCA), /certificate/);
 });
 
 test("a client without the authority is told that the nodes may speak TLS", async (t) => {
