@@ -14,7 +14,8 @@ from typing import Any
 from upstream import PROMPT_TOKENS, Script, Upstream
 
 from mock_nodes import eventually
-from real_nodes import ROOT, free_ports
+from ports import free_ports
+from real_nodes import ROOT
 
 EXAMPLE = ROOT / "docs/examples/litellm"
 KEYS = {"sk-ann": "acme/ann", "sk-bob": "acme/bob", "sk-dan": "bolt/dan"}

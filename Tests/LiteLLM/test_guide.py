@@ -6,7 +6,8 @@ from gateway import EXAMPLE, SETTINGS
 from upstream import Upstream
 
 from guide import Step, follow, steps_of
-from real_nodes import ROOT, free_dev_offset
+from ports import free_dev_offset
+from real_nodes import ROOT
 
 
 def test_the_guide_prints_what_it_shows(upstream: Upstream, tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 `.ci/python bench-archive [LINES [CUSTOMERS]]` runs it. The node, the copier and PostgreSQL share the machine.
 """
 
+import subprocess
 import sys
 import tempfile
 import time
@@ -28,29 +29,31 @@ def fill(addresses, lines, customers):
         list(pool.map(call, range(0, lines, PERMITS)))
 
 
-def measure(step, lines):
+def measure(archive, lines, step, *options):
     began = time.monotonic()
-    output = step().strip().rpartition("\n")[2]
-    print(f"{step.__name__}: {lines / (time.monotonic() - began):,.0f} lines a second ({output})")
+    with archive.running(step, *options, stdout=subprocess.PIPE, text=True) as process:
+        output = process.communicate()[0].strip().rpartition("\n")[2]
+    assert process.returncode == 0, output
+    print(f"{step}: {lines / (time.monotonic() - began):,.0f} lines a second ({output})")
 
 
 def main(lines=500_000, customers=10_000):
     with (
         tempfile.TemporaryDirectory() as folder,
         RealNodes(Path(folder), 1, rules=RULES, key_memory="2GiB") as nodes,
-        Postgres() as postgres,
+        Postgres(settings=()) as postgres,
     ):
         nodes.wait_until_ready()
         nodes.back_up("empty")
         fill(nodes.addresses, lines, customers)
         archive = Archive(postgres.new_database(), nodes.addresses)
-        measure(archive.copy, lines)
-        measure(archive.verify, lines)
+        measure(archive, lines, "copy", "--once")
+        measure(archive, lines, "verify")
         assert archive.count() > lines
         ((size,),) = archive.sql("SELECT pg_total_relation_size('millrace_journal')")
         print(f"{size // archive.count()} bytes a line, with the indexes")
         nodes.restore("empty")
-        measure(archive.replay, lines)
+        measure(archive, lines, "replay")
 
 
 if __name__ == "__main__":

@@ -12,14 +12,18 @@ from pathlib import Path
 
 import psycopg
 
+import forked_archive
 from mock_nodes import eventually
 from real_nodes import ENVIRONMENT
 
 PROGRAMS = Path(__file__).resolve().parent / "bin"
+# No test crashes the machine, and none has enough rows for a vacuum.
+FRUGAL = ("--fsync=off", "--full_page_writes=off", "--autovacuum=off", "--shared_buffers=32MB")
 
 
 class Postgres:
-    def __init__(self):
+    def __init__(self, settings=FRUGAL):
+        self._settings = settings
         # The server's user may not enter pytest's folders.
         self.folder = Path(tempfile.mkdtemp(prefix="millrace-postgres-"))
         self._names = (f"test{number}" for number in itertools.count())
@@ -33,18 +37,22 @@ class Postgres:
         sql(self.url("postgres"), f"CREATE DATABASE {name} {options}")
         return self.url(name)
 
+    def drop_database(self, url):
+        """Its files are much quicker to delete before they have reached the disk."""
+        sql(self.url("postgres"), f"DROP DATABASE IF EXISTS {url.rpartition('/')[2]} WITH (FORCE)")
+
     def start(self):
         def is_up():
             # After a kill, a server refuses to start until the processes of the last one have ended.
             if self._process is None or self._process.poll() is not None:
-                self._process = subprocess.Popen([PROGRAMS / "run-postgres", self.folder])
+                self._process = subprocess.Popen([PROGRAMS / "run-postgres", self.folder, *self._settings])
             return psycopg.pq.PGconn.ping(self.url("postgres").encode()) == psycopg.pq.Ping.OK
 
         eventually(is_up, within=180)
 
     def standby(self):
         """A server that follows this one. It has yet to be started."""
-        standby = Postgres()
+        standby = Postgres(self._settings)
         data = standby.folder / "data"
         command = ["pg_basebackup", "-d", self.url("postgres"), "-D", data, "-R", "--no-sync", "--checkpoint=fast"]
         subprocess.run(command, check=True, timeout=180)
@@ -128,9 +136,8 @@ class Archive:
 
     def run(self, *arguments, code=0):
         """Returns all that the program has printed."""
-        with self.running(*arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
-            output = process.communicate(timeout=600)[0]
-        assert process.returncode == code, output
+        status, output = forked_archive.run([*arguments, self.database], self._environment())
+        assert status == code, output
         return output
 
     def copy(self, *options, code=0):
@@ -155,12 +162,14 @@ class Archive:
     def running(self, *arguments, **streams):
         """The block ends with `kill -9`."""
         command = [PROGRAMS / "millrace-archive", *arguments, self.database]
-        environment = {**ENVIRONMENT, "MILLRACE_URL": ",".join(self.addresses), **self.variables}
-        with subprocess.Popen(command, env=environment, **streams) as process:
+        with subprocess.Popen(command, env=self._environment(), **streams) as process:
             try:
                 yield process
             finally:
                 process.kill()
+
+    def _environment(self):
+        return {**ENVIRONMENT, "MILLRACE_URL": ",".join(self.addresses), **self.variables}
 
     def sql(self, query, *values):
         return sql(self.database, query, *values)

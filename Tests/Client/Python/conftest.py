@@ -1,4 +1,5 @@
 import asyncio
+import gc
 import inspect
 import threading
 import uuid
@@ -6,11 +7,11 @@ import uuid
 import pytest
 
 from archives import Postgres
-from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client, _backlog, _exchange
+from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client, _backlog, _cluster, _exchange, _releaser
 from millrace_client._errors import warn_once
 from millrace_client._stacking import Stacking
-from mock_nodes import MockNodes
-from real_nodes import RealNodes
+from mock_nodes import PATIENT, UNDECIDED, MockNodes
+from real_nodes import STEADY, RealNodes
 
 
 class Blocking:
@@ -48,9 +49,29 @@ class Blocking:
 
 
 @pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    """Tests that share servers run in one worker. Long work starts first, so that all workers end together."""
+    for item in items:
+        if any(definitions[-1].scope == "module" for definitions in item._fixtureinfo.name2fixturedefs.values()):
+            item.add_marker(pytest.mark.xdist_group(item.path.stem))
+
+    def lacks(item, marker):
+        return item.get_closest_marker(marker) is None
+
+    items.sort(key=lambda item: [lacks(item, marker) for marker in ("lengthy", "xdist_group", "system")])
+
+
+def pytest_collection_finish():
+    gc.freeze()  # Otherwise each full collection walks through all frameworks, and stops every thread meanwhile.
+
+
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_teardown():
-    """A reservation that a test leaves open would be undone later, at a port that another test's mock may have."""
+    """What a test leaves open or unconfirmed must not go on during later tests, nor hold up the closing of clients."""
     _backlog._unfinished.clear()
+    for crew in _backlog._open_crews():
+        crew.entries.clear()
+        crew.close()
 
 
 @pytest.fixture(scope="session")
@@ -66,7 +87,7 @@ def make_client(loop):
     clients = []
 
     def make(kind, nodes, **settings):
-        settings = {"timeout": 90, "attempt_timeout": 30, **settings}
+        settings = PATIENT | settings
         client = Client(nodes, **settings) if kind == "blocking" else Blocking(AsyncClient(nodes, **settings), loop)
         clients.append(client)
         return client
@@ -89,10 +110,43 @@ def mock(monkeypatch):
     nodes.close()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture
+def patient_attempts(monkeypatch):
+    """An attempt gets its answer even after its call's deadline, so that a short timeout suits a busy machine."""
+    prepare = _cluster.Cluster._prepare
+
+    def patiently(self, call, nodes, wait, timeout, *rest):
+        return prepare(self, call, nodes, wait, max(timeout, 30), *rest)
+
+    monkeypatch.setattr(_cluster.Cluster, "_prepare", patiently)
+
+
+@pytest.fixture
+def skip_time(monkeypatch):
+    """A function that moves the clock of all calls' deadlines forward by some seconds."""
+    skipped, now = [], _cluster.now
+    monkeypatch.setattr(_cluster, "now", lambda: now() + sum(skipped))
+    return skipped.append
+
+
+@pytest.fixture
+def outage(skip_time):
+    """An answer for `mock`. No node decides, and a patient call's time is over once all three have said so."""
+    asked = set()
+
+    def answer(request):
+        if request.node not in asked:
+            asked.add(request.node)
+            skip_time(PATIENT["timeout"] if len(asked) == 3 else 0)
+        return UNDECIDED
+
+    return answer
+
+
+@pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    """Three nodes that no test disturbs."""
-    with RealNodes(tmp_path_factory.mktemp("cluster"), 3) as nodes:
+    """Three nodes that no test disturbs. They end with their module, since even idle ones take a fifth of a core."""
+    with RealNodes(tmp_path_factory.mktemp("cluster"), 3, *STEADY) as nodes:
         nodes.wait_until_ready()
         yield nodes
 
@@ -106,13 +160,20 @@ def postgres():
 @pytest.fixture
 def database(postgres):
     """The URL of an empty database."""
-    return postgres.new_database()
+    yield (url := postgres.new_database())
+    postgres.drop_database(url)
 
 
 @pytest.fixture(autouse=True)
 def _begin_like_a_new_process():
     Stacking.limiters = 0
     warn_once.cache_clear()
+
+
+@pytest.fixture(autouse=True)
+def _patient_closing(monkeypatch):
+    monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 60)
+    monkeypatch.setattr(_releaser, "SENDING_SECONDS", 60)
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ import redis
 import redis.asyncio
 
 from millrace_client.testing import cluster
-from real_nodes import free_ports
+from ports import free_ports
 
 ROUNDS, CALLS, CALLERS = 7, 400, 40
 BODY = {"rule": "api", "key": "ann", "cost": 1}

@@ -9,7 +9,8 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from real_nodes import BINARY, ROOT, free_ports
+from ports import free_dev_offset, free_ports
+from real_nodes import BINARY, ROOT
 
 
 @dataclass
@@ -41,6 +42,15 @@ def step_with(text, name):
     return step
 
 
+def move_dev_cluster(steps):
+    """Gives the guide's `millrace dev` free ports, and all the time that it needs to start. Returns its addresses."""
+    offset = free_dev_offset()
+    (start,) = (step for step in steps if step.command.startswith("millrace dev"))
+    start.command = start.command.replace("millrace dev", f"millrace dev --port-offset {offset}")
+    start.command += "\nuntil grep -qs 'Millrace is up' dev.log; do kill -0 $!; sleep 0.2; done"
+    return [f"127.0.0.1:{8081 + offset + node}" for node in range(3)]
+
+
 def follow(steps, addresses, folder, database=None):
     """Runs the steps in one shell, with these nodes in place of `millrace dev`. All must print what the page says."""
     script = "set -e\n" + "".join(f"printf '\\0'\n{step.command}\n" for step in steps)
@@ -49,6 +59,9 @@ def follow(steps, addresses, folder, database=None):
     script = script.replace("postgresql:///billing", database or "no-database")
     # A minute lasts a day, so that a slow machine gets the same answers.
     script = script.replace("per: 1m", "per: 1d")
+    script = script.replace("--max-time 2 ", "--max-time 60 ")
+    # Otherwise curl doubles its pause while it waits for a server to start.
+    script = script.replace("--retry 60 ", "--retry 120 --retry-delay 1 ")
     outputs = _run(script, addresses[0], folder).split("\0")[1:]
     for step, output in zip(steps, outputs, strict=True):
         pattern = ".*".join(map(re.escape, "\n".join(step.output).split("…")))
@@ -60,7 +73,7 @@ def _run(script, node, folder):
     environment = {
         "PATH": os.pathsep.join(map(str, folders)),
         "PYTHONPATH": str(ROOT / "Sources/Client/Python"),
-        "PYTHONDONTWRITEBYTECODE": "1",
+        "PYTHONPYCACHEPREFIX": os.environ.get("PYTHONPYCACHEPREFIX") or str(folder / "pycache"),
         "MILLRACE_URL": node,
     }
     # A pipe would stay open as long as a server that the script has left behind.

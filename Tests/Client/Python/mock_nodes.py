@@ -1,11 +1,18 @@
 """Servers that answer as a test tells them to."""
 
 import json
+import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from ports import free_ports
+
+PATIENT = {"timeout": 90, "attempt_timeout": 30}
+"""With these settings of a client, a busy machine causes no repeats."""
 
 DROP = "closes the connection without an answer"
 HANG = "never answers"
@@ -74,7 +81,8 @@ class MockNodes:
     answer, so does its batch. `batch_answers` are for the next whole batches. `released` has their releases.
     """
 
-    def __init__(self, count, address=("127.0.0.1", 0)):
+    def __init__(self, count, address=None):
+        """A client that outlives its test cannot meet a later mock, since no port is used twice."""
         self.answers = [ALLOWED]
         self.headers = {}
         """All responses have these."""
@@ -88,8 +96,8 @@ class MockNodes:
         self.ready = set()
         self._lock = threading.Lock()
         self._closed = threading.Event()
-        self._servers = [self._serve(node, address) for node in range(count)]
-        self.addresses = [f"{address[0]}:{server.server_port}" for server in self._servers]
+        self._servers = [self._serve(node, address or ("127.0.0.1", *free_ports(1))) for node in range(count)]
+        self.addresses = ["{}:{}".format(*server.server_address) for server in self._servers]
 
     @property
     def paths(self):
@@ -98,7 +106,7 @@ class MockNodes:
     def close(self):
         self._closed.set()
         for server in self._servers:
-            server.shutdown()
+            server.socket.shutdown(socket.SHUT_RDWR)
             server.server_close()
 
     def _answer(self, request):
@@ -166,6 +174,12 @@ class MockNodes:
         class Server(ThreadingHTTPServer):
             request_queue_size = 128
 
+            def serve_until_closed(self):
+                """`serve_forever` would have to poll for its end."""
+                with suppress(OSError):
+                    while True:
+                        self.process_request(*self.get_request())
+
         server = Server(address, Handler)
-        threading.Thread(target=server.serve_forever, args=[0.005], daemon=True).start()
+        threading.Thread(target=server.serve_until_closed, daemon=True).start()
         return server

@@ -3,9 +3,7 @@
 import http.client
 import json
 import os
-import random
 import shutil
-import socket
 import subprocess
 import threading
 from contextlib import closing
@@ -14,11 +12,15 @@ from pathlib import Path
 from relay import Relay
 
 from mock_nodes import eventually
+from ports import free_ports
 
 ROOT = Path(__file__).resolve().parents[3]
 BINARY = os.path.abspath(os.environ.get("MILLRACE_BINARY") or ROOT / ".build/debug/millrace")
 # The program reads these variables as settings, and refuses those that it does not know.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("MILLRACE_")}
+
+STEADY = ("--timescale", "300")
+"""With these flags, a busy machine causes no elections, and no timeouts inside a node."""
 
 # No window ends during a test, and no bucket refills by a whole token.
 RULES = """
@@ -35,47 +37,21 @@ rules:
   - {name: three, rate: 3/1d}
   - {name: paced, rate: 1/3s}
   - {name: delayed, rate: 1/6s, onLimit: {delay: 30s}}
-  - {name: job, concurrency: 1, lease: 3s}
+  - {name: job, concurrency: 1, lease: 6s}
 """
-
-
-def is_free(port):
-    with socket.socket() as probe:
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
-
-
-def free_ports(count):
-    """Ports below those of outgoing connections, which could take them while a node restarts."""
-    ports = set()
-    while len(ports) < count:
-        if is_free(port := random.SystemRandom().randrange(21100, 22000)):
-            ports.add(port)
-    return list(ports)
-
-
-def free_dev_offset():
-    """A `--port-offset` for `millrace dev --nodes 1`."""
-    while True:
-        offset = random.SystemRandom().randrange(17000, 23000)
-        if all(is_free(port + offset) for port in (6381, 7101, 7201, 8081, 9081)):
-            return offset
 
 
 class RealNodes:
     def __init__(self, folder, count, *flags, tls=None, rules=RULES, key_memory="64MiB", has_relays=False):
         """With relays, the nodes are cut off from each other while `are_linked` is clear."""
         assert os.access(BINARY, os.X_OK), f"build {BINARY}, or set MILLRACE_BINARY"
-        ports = free_ports(3 * count)
+        ports = free_ports((3 if has_relays else 2) * count)
         self.ports = ports[:count]
         self.addresses = [f"127.0.0.1:{port}" for port in self.ports]
         self.peers = [f"127.0.0.1:{port}" for port in ports[count : 2 * count]]
         self.are_linked = threading.Event()
         self.are_linked.set()
-        self._listeners = ports[2 * count :] if has_relays else []
+        self._listeners = ports[2 * count :]
         self._relays = [Relay(ports[count + i], port, self.are_linked) for i, port in enumerate(self._listeners)]
         self.processes = {}
         self._folder, self._tls = folder, tls

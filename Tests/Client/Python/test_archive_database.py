@@ -96,7 +96,7 @@ def test_copy_finds_the_primary_and_verify_is_content_with_the_standby(journal, 
         both.copy()
         assert "1 line behind" in on_standby.verify()
         both.copy("--acknowledge-after", "0")
-        assert "it is a standby, and lacks lines" in on_standby.verify("--timeout", "1", code=75)
+        assert "it is a standby, and lacks lines" in on_standby.verify("--timeout", "5", code=75)
     finally:
         on_standby.sql("SELECT pg_wal_replay_resume()")
     on_standby.verify("--timeout", "180")
@@ -245,3 +245,45 @@ def test_an_archive_of_release_0_5_0_opens_whole(database, mock):
         f"SELECT job, plan, tokens, from_credits FROM millrace_items WHERE key = 'ann' AND window_start = '{JANUARY}'"
     )
     assert sorted(as_owner.sql(query)) == [("chat-1", None, 30, 20), ("chat-9", "pro", 4, 0)]
+
+
+def story_with_plans(copy):
+    """`copy` is called with the cluster whenever 0.6.0 has copied its lines."""
+    journal = MockJournal()
+    journal.name = "first"
+    journal.start().call("ann", 0, 500, kind="credits", id="order-1", by="shop")
+    journal.write("terms", rule="api", key="ann", terms={"plan": "pro", "cap": 100})
+    journal.call("ann", 30, -20, id="chat-1", plan="pro", labels={"model": "large"})
+    journal.call("eve", 7, plan=None)
+    backup = journal.backup()
+    journal.call("ann", 5, id="chat-2", plan="pro")
+    journal.erase("eve")
+    copy(journal)
+    journal = backup.restored()
+    journal.name = "second"
+    journal.call("bob", 4, id="chat-3", plan=None)
+    copy(journal)
+    return journal
+
+
+def test_an_archive_of_release_0_6_0_opens_whole(database, archive, mock):
+    dump = ROOT / "Tests/Fixtures/9ccee4b0-archive.sql"
+    subprocess.run(["psql", "-Xq", "-vON_ERROR_STOP=1", "-f", dump, database], check=True, timeout=120)
+    mock.answers = [journal := story_with_plans(lambda _: None)]
+    former = archive.reader()
+    journal.call("ann", 2, id="chat-4", plan="pro")
+    output = archive.copy()
+    assert f"--remove {former}" in output
+    assert output.endswith("copied 1 line\n")
+    assert archive.select("terms", "kind = 'terms'") == [{"plan": "pro", "cap": 100}]
+    items = "SELECT job, plan, tokens, from_credits, labels FROM millrace_items WHERE key IS NOT NULL ORDER BY job"
+    assert archive.sql(items) == [
+        ("chat-1", "pro", 30, 20, {"model": "large"}),
+        ("chat-3", "", 4, 0, None),
+        ("chat-4", "pro", 2, 0, None),
+    ]
+    assert archive.losses() == [
+        "key 'eve': a restore has undone its erasure",
+        f"key 'ann', window {JANUARY}: after a restore, the row of the plan 'pro' is 5 tokens too low",
+    ]
+    assert archive.verify(code=1).endswith("3 differences\n")  # The export still has Eve, too.

@@ -15,7 +15,7 @@ from millrace_client import Client, ClusterFull, Permit
 from mock_nodes import eventually
 from real_nodes import RealNodes
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.lengthy]
 
 RULES = """
 rules:

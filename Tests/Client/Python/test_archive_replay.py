@@ -101,7 +101,7 @@ def test_every_kind_of_change_comes_back_after_each_of_two_restores(nodes, limit
 
 def test_the_labels_of_lost_commits_come_back_after_each_of_two_restores(nodes, limiter, archive):
     def reserve(job):
-        return limiter.reserve("api", job, 20, ttl=4, on_expiry="all", labels={"model": "large"}, idempotency_key=job)
+        return limiter.reserve("api", job, 20, ttl=10, on_expiry="all", labels={"model": "large"}, idempotency_key=job)
 
     held = {actual: reserve(f"held-{actual}") for actual in (5, 20)}
     nodes.back_up("backup")

@@ -50,6 +50,7 @@ def ids(requests):
 
 
 @ACQUIRES
+@pytest.mark.usefixtures("patient_attempts")
 def test_a_call_in_doubt_is_repeated_and_undone_under_its_id_which_no_error_shows(connect, mock, call):
     mock.answers = [UNDECIDED]
     limiter = connect(mock.addresses)
@@ -188,6 +189,7 @@ def test_the_commit_of_a_reservation_with_the_callers_key_is_not_automatic(conne
 
 
 @pytest.mark.parametrize("method", ["acquire", "reserve"])
+@pytest.mark.usefixtures("patient_attempts")
 def test_a_repeat_with_the_id_of_an_error_first_undoes_the_call_that_has_failed(connect, mock, method):
     mock.answers = [UNDECIDED]
     first = connect(mock.addresses, exactly_once=True)

@@ -10,8 +10,8 @@ import pytest
 
 from archives import Archive
 from millrace_client import AsyncClient, Client, InvalidCall, Permit, Settlement, Unavailable
-from mock_nodes import DROP
-from real_nodes import BINARY, ENVIRONMENT, RealNodes
+from mock_nodes import DROP, PATIENT
+from real_nodes import BINARY, ENVIRONMENT, STEADY, RealNodes
 
 pytestmark = pytest.mark.system
 
@@ -179,14 +179,17 @@ def test_lists_go_through_all_pages(limiter, key):
 
 def test_slots_outlast_their_lease_and_are_given_back(cluster, key):
     async def hold(limiter):
-        async with AsyncClient(cluster.addresses) as other, other.take_slot("job", key + "2", client="a") as slot:
-            await asyncio.to_thread(time.sleep, 4)
+        async with (
+            AsyncClient(cluster.addresses, **PATIENT) as other,
+            other.take_slot("job", key + "2", client="a") as slot,
+        ):
+            await asyncio.to_thread(time.sleep, 7)
             assert slot.held
             assert not await other.take_slot("job", key + "2")
             assert not limiter.take_slot("job", key)
         return slot
 
-    with Client(cluster.addresses) as limiter:
+    with Client(cluster.addresses, **PATIENT) as limiter:
         with limiter.take_slot("job", key) as first:
             second = asyncio.run(hold(limiter))
         assert limiter.take_slot("job", key, wait=30).generation > first.generation
@@ -212,11 +215,13 @@ def secured(tmp_path_factory):
     (folder / "tokens").write_text(made.stdout)
     token = next(word for word in made.stderr.split() if word.startswith("millrace-token-"))
     flags = ["--tokens", "tokens", "--tls-cert", "node.pem", "--tls-key", "node.key"]
-    with RealNodes(folder, 3, *flags, tls=ssl.create_default_context(cafile=folder / "authority.pem")) as nodes:
+    tls = ssl.create_default_context(cafile=folder / "authority.pem")
+    with RealNodes(folder, 1, *STEADY, *flags, tls=tls) as nodes:
         nodes.wait_until_ready({"Authorization": f"Bearer {token}"})
         yield nodes.addresses, token, folder
 
 
+@pytest.mark.usefixtures("patient_attempts")
 def test_tokens_and_an_authority_of_ones_own(connect, secured, key):
     addresses, token, folder = secured
     limiter = connect(addresses, token=token, ca=folder / "authority.pem")
@@ -229,7 +234,7 @@ def test_tokens_and_an_authority_of_ones_own(connect, secured, key):
         connect(addresses, token="x", ca=ssl.create_default_context(cafile=folder / "authority.pem")).reset("api", key)
     assert (no_scope.value.status, unknown.value.status) == (403, 401)
     with pytest.raises(Unavailable, match="certificate verify failed"):
-        connect(addresses, token=token, ca=folder / "stranger.pem", timeout=1.5).acquire("api", key)
+        connect(addresses, token=token, ca=folder / "stranger.pem", timeout=0.1).acquire("api", key)
 
 
 def test_a_name_with_a_final_dot_fits_its_certificate(connect, secured, key, monkeypatch):
@@ -244,15 +249,16 @@ def test_a_call_waits_for_the_turn_that_its_rule_gives_it(connect, cluster, key)
     limiter = connect(cluster.addresses, timeout=3, attempt_timeout=1)
     assert connect(cluster.addresses).acquire("delayed", key)
     assert limiter.acquire("delayed", key, exactly_once=True, fail_fast=True)
-    assert not limiter.acquire("delayed", key, wait=0)
+    assert not limiter.acquire("delayed", key, wait=0, timeout=90)
 
 
+@pytest.mark.usefixtures("patient_attempts")
 def test_the_error_says_if_only_one_side_speaks_tls(connect, secured, cluster, key):
     addresses, token, folder = secured
     with pytest.raises(Unavailable, match="if the node speaks TLS, pass 'ca'"):
-        connect(addresses, token=token, timeout=1.5).acquire("api", key)
+        connect(addresses, token=token, timeout=0.1).acquire("api", key)
     with pytest.raises(Unavailable, match="does not speak TLS"):
-        connect(cluster.addresses, ca=folder / "authority.pem", timeout=1.5).acquire("api", key)
+        connect(cluster.addresses, ca=folder / "authority.pem", timeout=0.1).acquire("api", key)
 
 
 def test_the_archive_takes_the_token_and_the_authority_as_the_command_does(secured, database):
@@ -260,4 +266,4 @@ def test_the_archive_takes_the_token_and_the_authority_as_the_command_does(secur
     urls = [f"https://{address}" for address in addresses]
     variables = {"MILLRACE_TOKEN": token, "MILLRACE_TLS_CA": str(folder / "authority.pem")}
     assert "'journal'" in Archive(database, urls, **variables).copy(code=78)
-    assert "https://" in Archive(database, addresses, **variables).copy("--timeout", "1.5", code=75)
+    assert "https://" in Archive(database, addresses, **variables).copy("--timeout", "4", code=75)

@@ -7,7 +7,7 @@ import pytest
 from archives import Archive
 from millrace_client import InvalidCall, Permit
 from mock_nodes import CHARGED, RESERVED, SETTLED, eventually, problem
-from real_nodes import RealNodes
+from real_nodes import STEADY, RealNodes
 
 system = pytest.mark.system
 
@@ -19,7 +19,7 @@ SEVEN = {f"n{i}": "" for i in range(7)}
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    with RealNodes(tmp_path_factory.mktemp("labels"), 1, rules=RULES) as nodes:
+    with RealNodes(tmp_path_factory.mktemp("labels"), 1, *STEADY, rules=RULES) as nodes:
         nodes.wait_until_ready()
         yield nodes
 

@@ -83,6 +83,7 @@ def test_the_timeout_covers_the_lookup_of_a_name(connect, mock, name_server):
     limiter = connect(mock.addresses[0].replace("127.0.0.1", "node.test"))
     with pytest.raises(Unavailable, match="timed out"):
         limiter.acquire("api", "ann", 0, timeout=0.3)  # No undo follows a look.
+    eventually(lambda: name_server.questions)
     assert (name_server.questions, mock.requests) == (1, [])
     name_server.answers.set()
     assert limiter.acquire("api", "ann")
@@ -113,7 +114,7 @@ def test_event_loops_that_nobody_closes_are_freed_with_their_files(mock):
         loops.add(loop := asyncio.new_event_loop())
         assert loop.run_until_complete(limiter.acquire("api", "ann"))
     del loop
-    eventually(lambda: open_files() <= before and not loops, within=20)
+    eventually(lambda: open_files() <= before and not loops)
 
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
@@ -122,7 +123,7 @@ def test_a_client_that_nobody_closes_is_freed_with_its_connections(mock, loop):
     for _ in range(20):
         assert Client(mock.addresses).acquire("api", "ann")
         assert asyncio.run_coroutine_threadsafe(AsyncClient(mock.addresses).acquire("api", "ann"), loop).result()
-    eventually(lambda: open_files() <= before, within=20)
+    eventually(lambda: open_files() <= before)
 
 
 def test_a_cancelled_task_may_still_call_a_silent_node(mock):
@@ -141,5 +142,5 @@ def test_a_cancelled_task_may_still_call_a_silent_node(mock):
 @pytest.mark.system
 def test_a_request_that_is_too_large_is_a_wrong_call(connect, cluster):
     with pytest.raises(InvalidCall) as caught:
-        connect(cluster.addresses, timeout=30).acquire("api", "ann", plan="x" * 8_000_000)
+        connect(cluster.addresses).acquire("api", "ann", plan="x" * 8_000_000)
     assert caught.value.status == 413

@@ -9,16 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from millrace_client import Client, InvalidCall, _backlog, _reservation
+from millrace_client import Client, InvalidCall, _reservation
 from mock_nodes import RESERVED, SETTLED, eventually
 from real_nodes import ROOT
 
 system = pytest.mark.system
-
-
-@pytest.fixture(autouse=True)
-def _patient_closing(monkeypatch):
-    monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 60)
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from itertools import islice
 
 import pytest
 
-from millrace_client import Unavailable, _asyncio_pool, _blocking_pool
+from millrace_client import Unavailable, _asyncio_pool, _blocking_pool, _lists, _releaser
 from mock_nodes import eventually
 from real_nodes import RealNodes
 
@@ -90,7 +90,8 @@ def test_the_export_equals_the_programs_own_count(nodes, make_client):
     assert nodes.export("bill") == spent
 
 
-def test_a_reader_gets_each_notice_once_while_nodes_are_killed_and_paused(nodes, make_client):
+def test_a_reader_gets_each_notice_once_while_nodes_are_killed_and_paused(nodes, make_client, monkeypatch):
+    monkeypatch.setattr(_lists, "NOTICE_WAIT", 3)  # For so long, a reader stays with a paused node.
     writer = make_client("blocking", nodes.addresses, exactly_once=True, attempt_timeout=2)
     read = {kind: [] for kind in KINDS}
     expected = []
@@ -133,19 +134,26 @@ def attempts(monkeypatch):
 
 
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "silent"])
-def test_only_the_calls_in_flight_meet_a_lost_node(nodes, make_client, attempts, fault):
-    clients = [make_client(kind, nodes.addresses, attempt_timeout=2) for kind in KINDS]
+def test_only_the_calls_in_flight_meet_a_lost_node(nodes, make_client, attempts, fault, monkeypatch):
+    monkeypatch.setattr(_releaser, "LOOK_SECONDS", 600)  # Its requests are not calls.
+    clients = [make_client(kind, nodes.addresses, attempt_timeout=5) for kind in KINDS]
 
     def work(limiter):
         for i in range(20):
             assert limiter.acquire("bill", f"key-{i}")
 
-    for limiter in clients:
-        work(limiter)
-    # Lone calls under a meter might never meet another node.
-    nodes.processes[lost := nodes.leader()].send_signal(fault)
+    def all_calls_meet_one_node():
+        attempts.clear()
+        for limiter in clients:
+            work(limiter)
+        return len({port for _, port in attempts}) == 1
+
+    # Lone calls under a meter go to the leader, and might never meet another node.
+    eventually(all_calls_meet_one_node, within=120)
+    lost = attempts[-1][1]
+    nodes.processes[nodes.ports.index(lost)].send_signal(fault)
     attempts.clear()
     with ThreadPoolExecutor(2 * WORKERS_OF_A_CLIENT) as threads:
         list(threads.map(work, WORKERS_OF_A_CLIENT * clients))
     for kind in KINDS:
-        assert 1 <= attempts.count((kind, nodes.ports[lost])) <= WORKERS_OF_A_CLIENT
+        assert 1 <= attempts.count((kind, lost)) <= WORKERS_OF_A_CLIENT

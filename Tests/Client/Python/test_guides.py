@@ -7,10 +7,10 @@ from types import SimpleNamespace
 import fastapi
 import pytest
 
-from guide import Step, follow, step_with, steps_of
+from guide import Step, follow, move_dev_cluster, step_with, steps_of
 from millrace_client import AsyncClient
 from mock_nodes import ALLOWED, DROP, REFUSED, RESERVED, SETTLED, UNDECIDED, problem
-from real_nodes import ROOT, RealNodes, free_dev_offset
+from real_nodes import ROOT, STEADY, RealNodes
 
 
 @pytest.mark.system
@@ -20,18 +20,15 @@ def test_the_guide_prints_what_it_shows(name, tmp_path):
     assert first.command.startswith("millrace dev")
     # test_install.py installs the package.
     steps = [step for step in steps if not step.command.startswith("pip install")]
-    with RealNodes(tmp_path, 3, rules="rules: [{name: api, rate: 1/s}]") as nodes:
+    with RealNodes(tmp_path, 3, *STEADY, rules="rules: [{name: api, rate: 1/s}]") as nodes:
         nodes.wait_until_ready()
         follow(steps, nodes.addresses, tmp_path)
 
 
 @pytest.mark.system
 def test_the_recipes_print_what_they_show_on_their_own_cluster(tmp_path):
-    offset = free_dev_offset()
     steps = steps_of("recipes")
-    for step in steps:
-        step.command = step.command.replace("millrace dev", f"millrace dev --port-offset {offset}")
-    follow(steps, [f"127.0.0.1:{8081 + offset}"], tmp_path)
+    follow(steps, move_dev_cluster(steps), tmp_path)
 
 
 @pytest.mark.parametrize(

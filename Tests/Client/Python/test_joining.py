@@ -349,9 +349,9 @@ def test_a_thread_that_is_interrupted_while_it_waits_is_not_sent(mock, arrivals)
     mock.answers = [lambda _: go_on.wait(60) and ALLOWED]
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)
     with Client(mock.addresses, exactly_once=True, **PATIENT) as limiter, ThreadPoolExecutor(3) as threads:
-        for _ in range(2):
+        for count in (1, 2):
             threads.submit(limiter.acquire, "api", "slow")
-        eventually(lambda: len(mock.requests) == 2)
+            eventually(lambda count=count: len(mock.requests) == count)
         threads.submit(interrupt)
         with pytest.raises(KeyboardInterrupt):
             limiter.acquire("api", "interrupted")
@@ -361,8 +361,7 @@ def test_a_thread_that_is_interrupted_while_it_waits_is_not_sent(mock, arrivals)
     assert ([request.body["key"] for request in mock.requests], mock.undos) == (["slow", "slow", "last"], [])
 
 
-def test_under_random_faults_the_mocks_bill_is_what_the_callers_were_told(connect, mock, monkeypatch):
-    monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 60)
+def test_under_random_faults_the_mocks_bill_is_what_the_callers_were_told(connect, mock):
     chance, counted = random.Random(7), set()
 
     def answer(request):

@@ -83,7 +83,7 @@ def test_batches_stay_spread_and_do_not_forget_the_leader(mock):
 
 @pytest.mark.parametrize("failure", [HANG, DROP, (*UNDECIDED, {"Millrace-Leader": "2;here"})])
 def test_a_leader_that_fails_is_left_for_the_next_one(connect, mock, failure):
-    limiter = connect(mock.addresses, exactly_once=True, attempt_timeout=1 if failure == HANG else 30)
+    limiter = connect(mock.addresses, exactly_once=True, attempt_timeout=4 if failure == HANG else 30)
     elect(mock, 1)
     find(mock, limiter, 1)
     elect(mock, 2, {1: lambda: failure})
@@ -102,7 +102,7 @@ def test_a_leader_that_has_just_stalled_does_not_get_all_calls(connect, mock, mo
     limiter, go_on = connect(mock.addresses, exactly_once=True, **settings), threading.Event()
     elect(mock, 1)
     find(mock, limiter, 1)
-    elect(mock, 1, {1: lambda: ALLOWED if go_on.wait(5) else DROP})
+    elect(mock, 1, {1: lambda: ALLOWED if go_on.wait(25) else DROP})
     mock.requests.clear()
     with ThreadPoolExecutor(1) as threads:
         stalled = threads.submit(limiter.acquire, "api", "ann", **options)

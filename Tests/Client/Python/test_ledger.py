@@ -5,9 +5,9 @@ import contextlib
 import pytest
 from test_undo import awaited
 
-from millrace_client import InvalidCall, Permit, Refused
+from millrace_client import InvalidCall, Permit, Refused, _progress
 from mock_nodes import eventually
-from real_nodes import RealNodes
+from real_nodes import STEADY, RealNodes
 
 pytestmark = pytest.mark.system
 
@@ -22,7 +22,7 @@ rules:
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    with RealNodes(tmp_path_factory.mktemp("ledger"), 1, rules=RULES) as nodes:
+    with RealNodes(tmp_path_factory.mktemp("ledger"), 1, *STEADY, rules=RULES) as nodes:
         nodes.wait_until_ready()
         yield nodes
 
@@ -128,9 +128,10 @@ def test_a_huge_progress_loses_nothing(limiter, key, used, error, bill):
     assert quota(limiter, key) == (bill, 0)
 
 
-def test_an_expiry_bills_the_progress_and_the_end_of_the_stream_the_rest(limiter, key):
+def test_an_expiry_bills_the_progress_and_the_end_of_the_stream_the_rest(limiter, key, monkeypatch):
+    monkeypatch.setattr(_progress, "REPORT_SECONDS", 0.05)
     permits = [Permit("api", key, 1), Permit("noted", key, 800)]
-    with limiter.reserve_all(permits, ttl=3) as reservation:
+    with limiter.reserve_all(permits, ttl=5) as reservation:
         reservation.progress([1, 70])
         eventually(lambda: quota(limiter, key, "noted")[1] == 0)
         assert quota(limiter, key, "noted") == (70, 0)

@@ -1,4 +1,4 @@
-"""What a client without settings costs real nodes under a meter."""
+"""What a client without `exactly_once` costs real nodes under a meter."""
 
 import asyncio
 import time
@@ -8,7 +8,7 @@ from test_undo import awaited
 
 from millrace_client import AsyncClient, InvalidCall, Unavailable, _exchange
 from millrace_client.testing import cluster
-from mock_nodes import DROP, eventually
+from mock_nodes import DROP, PATIENT, eventually
 from real_nodes import BINARY, RealNodes
 
 pytestmark = pytest.mark.system
@@ -31,7 +31,7 @@ def crowd(node, rule, rounds):
     """Returns how many of 50 calls in each round were allowed."""
 
     async def main():
-        async with AsyncClient(node.addresses) as limiter:
+        async with AsyncClient(node.addresses, **PATIENT) as limiter:
 
             async def call():
                 return (await limiter.acquire(rule, "ann")).allowed
@@ -55,6 +55,7 @@ def test_a_flood_at_an_exhausted_meter_adds_hardly_any_commits(node):
 
 
 @pytest.mark.parametrize("method", ["acquire", "reserve"])
+@pytest.mark.usefixtures("patient_attempts")
 def test_a_repeat_with_the_id_of_an_error_bills_once_even_if_the_undo_was_lost(node, mock, make_client, key, method):
     def count_and_lose(request):
         node.ask(0, "POST", request.path, request.body, {name: request.headers[name] for name in names})

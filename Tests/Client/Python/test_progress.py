@@ -116,6 +116,7 @@ def test_a_late_cancel_fails_only_if_something_is_billed(connect, mock, answers,
         connect(mock.addresses).reserve("llm", "ann", 100, on_expiry="progress").cancel()
 
 
+@pytest.mark.usefixtures("patient_attempts")
 def test_a_stream_that_ends_in_an_outage_is_committed_afterwards(connect, mock, answers):
     answers[COMMIT] = UNDECIDED
     limiter = connect(mock.addresses, timeout=0.2)

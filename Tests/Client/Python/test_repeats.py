@@ -90,7 +90,7 @@ def test_closing_names_a_commit_that_still_waits_for_room(connect, mock, monkeyp
     (crew,) = set(_backlog._open_crews()) - others
     close = crew.driver.close
     # The threads are faster than the one that closes.
-    monkeypatch.setattr(crew.driver, "close", lambda: (close(), eventually(lambda: not crew.entries)))
+    monkeypatch.setattr(crew.driver, "close", lambda: (close(), eventually(lambda: not any(crew.entries.values()))))
     limiter.close()
     assert "no node has confirmed 1 calls, so the bill may differ: the commit of 1 tokens" in caplog.text
 
@@ -143,6 +143,7 @@ def test_only_the_acquires_that_ask_for_an_id_get_one(connect, mock):
         lambda limiter, **options: limiter.set_keys("api", {"ann": {"plan": "pro"}}, **options),
     ],
 )
+@pytest.mark.usefixtures("patient_attempts")
 def test_unavailable_has_the_id_for_a_later_repeat(connect, mock, call):
     limiter = connect(mock.addresses)
     mock.answers = [UNDECIDED]
@@ -180,7 +181,7 @@ def test_calls_spread_over_the_nodes_on_open_connections(connect, mock):
 def test_a_failed_node_gets_no_call_until_it_passes_a_probe(connect, mock, failure):
     mock.ready = {1, 2}
     mock.answers = [lambda request: failure if request.node == 0 else ALLOWED]
-    limiter = connect(mock.addresses, attempt_timeout=1 if failure == HANG else 30)
+    limiter = connect(mock.addresses, attempt_timeout=4 if failure == HANG else 30)
 
     def calls_of_the_node():
         assert limiter.acquire("api", "ann")

@@ -53,8 +53,9 @@ def test_a_commit_of_something_else_than_a_count_leaves_the_reservation_open(con
     assert mock.paths == [RESERVE, CANCEL]
 
 
+@pytest.mark.usefixtures("patient_attempts")
 def test_an_unanswered_commit_is_never_cancelled_and_can_be_repeated(connect, mock):
-    limiter = connect(mock.addresses, timeout=2)
+    limiter = connect(mock.addresses, timeout=0.2)
     mock.answers = [lambda request: RESERVED if request.path == RESERVE else UNDECIDED]
     with pytest.raises(Unavailable), limiter.reserve("llm", "ann", 900, timeout=90) as reservation:
         reservation.commit(512)

@@ -15,8 +15,9 @@ from pathlib import Path
 
 import pytest
 
-from mock_nodes import eventually
-from real_nodes import ROOT, RealNodes, free_ports
+from mock_nodes import PATIENT, eventually
+from ports import free_ports
+from real_nodes import ROOT, STEADY, RealNodes
 
 pytestmark = pytest.mark.system
 
@@ -46,7 +47,7 @@ FORWARD = "proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;"
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    with RealNodes(tmp_path_factory.mktemp("nodes"), 3, rules=RULES) as nodes:
+    with RealNodes(tmp_path_factory.mktemp("nodes"), 3, *STEADY, rules=RULES) as nodes:
         nodes.wait_until_ready()
         yield nodes
 
@@ -95,7 +96,7 @@ class Servers:
         else:
             bind = f"unix:{path}" if unix else f"127.0.0.1:{port}"
             arguments = [f"served_apps:{app or 'wsgi'}()", "--preload", "--workers=2", f"--bind={bind}"]
-        settings = {"timeout": 90, "attempt_timeout": 30} if settings is None else settings
+        settings = PATIENT | (settings or {})
         limit = json.dumps({"nodes": self.nodes.addresses, "settings": settings, "proxies": 0, **options})
         command = [sys.executable, "-m", server, *arguments]
         self.start(command, path if unix else ("127.0.0.1", port), must_run, LIMIT=limit, HOME=str(self.folder))
@@ -215,11 +216,14 @@ def test_a_visitor_who_hangs_up_gives_the_turn_back(servers, nodes, make_client,
 
 def test_in_a_flood_the_bill_equals_the_requests_served(servers, nodes):
     port = servers.application("uvicorn", settings={"exactly_once": True}, rule="api", fail_open=True)
-    command = (
-        f"ulimit -n 4096; exec wrk --threads 1 --connections 1000 --duration 5s --timeout 30s http://127.0.0.1:{port}/"
-    )
-    report = subprocess.run(["sh", "-c", command], check=True, capture_output=True, text=True, timeout=120).stdout
+    command = f"wrk --threads 1 --connections 1000 --duration 300s --timeout 120s http://127.0.0.1:{port}/"
+    with subprocess.Popen(command.split(), stdout=subprocess.PIPE, text=True) as flood:
+        try:
+            eventually(lambda: servers.served >= 3000, within=240)
+        finally:
+            flood.send_signal(signal.SIGINT)
+        report = flood.communicate(timeout=120)[0]
     servers.processes[0].terminate()  # It finishes the requests that are under way.
     servers.processes[0].wait(120)
-    assert servers.served >= max(1000, int(re.search(r"(\d+) requests in", report)[1])), report
+    assert servers.served >= int(re.search(r"(\d+) requests in", report)[1]), report
     assert nodes.export("api") == {"127.0.0.1": servers.served}

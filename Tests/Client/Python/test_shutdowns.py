@@ -14,8 +14,9 @@ import pytest
 
 from guide import step_with
 from millrace_client.testing import cluster as dev_cluster
-from mock_nodes import eventually
-from real_nodes import BINARY, ROOT, free_ports
+from mock_nodes import PATIENT, eventually
+from ports import free_ports
+from real_nodes import BINARY, ROOT
 
 pytestmark = pytest.mark.system
 
@@ -87,7 +88,8 @@ def test_the_tutorials_service_under_uvicorn(start, tmp_path, how):
         process, ask = start(command, MILLRACE_URL=nodes.addresses[0])
         words = words_until_the_end(ask("POST", "/acme/ann/answer?words=500"), process, how)
         assert words < 500
-        assert bill(nodes.client(), "teams", "acme") == bill(nodes.client(), "members", "acme/ann") == (words, 0)
+        limiter = nodes.client(**PATIENT)
+        assert bill(limiter, "teams", "acme") == bill(limiter, "members", "acme/ann") == (words, 0)
 
 
 @pytest.mark.parametrize("worker", ["sync", "gevent", "gthread"])

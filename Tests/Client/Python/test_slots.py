@@ -5,10 +5,18 @@ import threading
 
 import pytest
 
-from millrace_client import AsyncClient, Client, Refused, SlotLost
-from mock_nodes import GIVEN_BACK, HANG, UNDECIDED, eventually, problem, slot
+from millrace_client import AsyncClient, Client, Refused, SlotLost, _slot
+from mock_nodes import GIVEN_BACK, HANG, PATIENT, UNDECIDED, eventually, problem, slot
 
 LOSSES = pytest.mark.parametrize("renewal", [problem(404, "no-slot"), UNDECIDED, HANG], ids=["404", "503", "silence"])
+
+
+@pytest.fixture
+def start_clock(monkeypatch):
+    """No lease can end until this function is called."""
+    is_started, now, began = threading.Event(), _slot.now, _slot.now()
+    monkeypatch.setattr(_slot, "now", lambda: now() if is_started.is_set() else began)
+    return is_started.set
 
 
 def methods(mock):
@@ -17,7 +25,7 @@ def methods(mock):
 
 def test_a_full_key_opens_no_block(mock):
     mock.answers = [problem(429, "no-free-slot")]
-    with Client(mock.addresses) as limiter:
+    with Client(mock.addresses, **PATIENT) as limiter:
         refused = limiter.take_slot("job", "gpu")
     assert (bool(refused), refused.held, refused.decision.retry_after) == (False, False, None)
     with pytest.raises(Refused), refused:
@@ -27,7 +35,11 @@ def test_a_full_key_opens_no_block(mock):
 def test_a_block_that_fails_gives_its_slot_back_and_ends_its_thread(mock):
     mock.answers = [slot(3_600_000), GIVEN_BACK]
     before = set(threading.enumerate())
-    with Client(mock.addresses) as limiter, pytest.raises(ZeroDivisionError), limiter.take_slot("job", "gpu") as taken:
+    with (
+        Client(mock.addresses, **PATIENT) as limiter,
+        pytest.raises(ZeroDivisionError),
+        limiter.take_slot("job", "gpu") as taken,
+    ):
         raise ZeroDivisionError
     assert (taken.held, methods(mock)[-1], mock.paths[-1]) == (False, "DELETE", "/v1/slots/f00d")
     eventually(lambda: "millrace-client" not in [thread.name for thread in set(threading.enumerate()) - before])
@@ -35,25 +47,33 @@ def test_a_block_that_fails_gives_its_slot_back_and_ends_its_thread(mock):
 
 def test_a_slot_whose_lease_has_ended_opens_no_block(mock):
     mock.answers = [slot(0)]
-    with Client(mock.addresses) as limiter, pytest.raises(SlotLost), limiter.take_slot("job", "gpu"):
+    with Client(mock.addresses, **PATIENT) as limiter, pytest.raises(SlotLost), limiter.take_slot("job", "gpu"):
         pytest.fail("the block ran")
 
 
 @LOSSES
-def test_blocking_work_learns_that_its_slot_is_lost(mock, renewal):
-    mock.answers = [slot(1000), renewal]
-    with Client(mock.addresses) as limiter, pytest.raises(SlotLost, match="before the work did"):  # noqa: SIM117
+def test_blocking_work_learns_that_its_slot_is_lost(mock, renewal, start_clock):
+    def work(limiter):
         with limiter.take_slot("job", "gpu") as taken:
+            start_clock()
             eventually(lambda: not taken.held)
+
+    mock.answers = [slot(1000), renewal]
+    with Client(mock.addresses, **PATIENT) as limiter, pytest.raises(SlotLost, match="before the work did"):
+        work(limiter)
 
 
 @LOSSES
-def test_async_work_is_cancelled_if_its_slot_is_lost(mock, renewal):
+def test_async_work_is_cancelled_if_its_slot_is_lost(mock, renewal, start_clock):
+    async def work(limiter):
+        async with limiter.take_slot("job", "gpu"):
+            start_clock()
+            await asyncio.Event().wait()
+
     async def main():
-        async with AsyncClient(mock.addresses) as limiter, asyncio.timeout(60):
+        async with AsyncClient(mock.addresses, **PATIENT) as limiter, asyncio.timeout(60):
             with pytest.raises(SlotLost, match="before the work did"):
-                async with limiter.take_slot("job", "gpu"):
-                    await asyncio.Event().wait()
+                await work(limiter)
             assert asyncio.current_task().cancelling() == 0
 
     mock.answers = [slot(1000), renewal]
@@ -62,7 +82,7 @@ def test_async_work_is_cancelled_if_its_slot_is_lost(mock, renewal):
 
 def test_a_cancelled_task_gives_its_slot_back(mock):
     async def main():
-        async with AsyncClient(mock.addresses) as limiter:
+        async with AsyncClient(mock.addresses, **PATIENT) as limiter:
             with pytest.raises(TimeoutError):  # noqa: PT012
                 async with asyncio.timeout(None) as scope, limiter.take_slot("job", "gpu"):
                     scope.reschedule(0)

@@ -8,33 +8,45 @@ from contextlib import contextmanager
 
 import pytest
 
-from millrace_client import AsyncClient, Client, InvalidCall, Overloaded, Permit, Unavailable, _cluster, _places
-from mock_nodes import ALLOWED, GIVEN_BACK, HANG, RESERVED, SETTLED, UNDECIDED, UNDONE, eventually, problem, slot
+from millrace_client import AsyncClient, Client, InvalidCall, Overloaded, Permit, Unavailable, _cluster, _places, _slot
+from mock_nodes import (
+    ALLOWED,
+    GIVEN_BACK,
+    HANG,
+    PATIENT,
+    RESERVED,
+    SETTLED,
+    UNDECIDED,
+    UNDONE,
+    eventually,
+    problem,
+    slot,
+)
 from real_nodes import RealNodes
 
 
 @pytest.mark.system
 def test_ten_thousand_calls_at_once_are_admitted_and_billed_once(cluster, key):
     async def main():
-        async with AsyncClient(cluster.addresses, attempt_timeout=3) as limiter:
+        async with AsyncClient(cluster.addresses, **PATIENT) as limiter:
             return await asyncio.gather(*(limiter.acquire("bill", key) for _ in range(10_000)))
 
     assert all(asyncio.run(main()))
-    with Client(cluster.addresses) as limiter:
-        eventually(lambda: [row.used for row in limiter.key_usage("bill", key)] == [10_000], within=20)
+    with Client(cluster.addresses, **PATIENT) as limiter:
+        eventually(lambda: [row.used for row in limiter.key_usage("bill", key)] == [10_000])
 
 
 @pytest.mark.parametrize("is_connected", [True, False])
 def test_a_blocked_event_loop_causes_no_repeat(mock, is_connected):
     async def main():
-        async with AsyncClient(mock.addresses[0], attempt_timeout=2) as limiter:
+        async with AsyncClient(mock.addresses[0], timeout=90, attempt_timeout=4) as limiter:
             if is_connected:
                 await asyncio.gather(*(limiter.acquire("api", "first") for _ in range(10)))
             calls = asyncio.gather(*(limiter.acquire("api", "ann") for _ in range(10)))
             await asyncio.sleep(0)
             if is_connected:
                 await asyncio.to_thread(eventually, lambda: len(mock.requests) == 20)
-            time.sleep(2.2)  # noqa: ASYNC251
+            time.sleep(4.2)  # noqa: ASYNC251
             runs_again.set()
             assert all(await calls)
 
@@ -50,13 +62,17 @@ def test_a_blocked_event_loop_causes_no_repeat(mock, is_connected):
 @contextmanager
 def all_places_taken(limiter, mock, places, answer=lambda _: ALLOWED):
     """Yields threads for further calls."""
-    go_on, before = threading.Event(), len(mock.requests)
+
+    def slow_calls():
+        return sum((request.body or {}).get("key") == "slow" for request in mock.requests)
+
+    go_on, before = threading.Event(), slow_calls()
     mock.answers = [lambda r: go_on.wait() and ALLOWED if (r.body or {}).get("key") == "slow" else answer(r)]
     with ThreadPoolExecutor(places + 8) as threads:
         try:
             for _ in range(places):
                 threads.submit(limiter.acquire, "api", "slow", timeout=90)
-            eventually(lambda: len(mock.requests) == before + places)
+            eventually(lambda: slow_calls() == before + places)
             yield threads
         finally:
             go_on.set()
@@ -108,12 +124,19 @@ def test_a_call_that_its_rule_delays_gives_its_place_up(connect, mock):
     assert [request.body.get("waitMs") for request in mock.requests] == [None, 30_000, None]
 
 
-def test_a_renewal_needs_no_place(make_client, mock):
+@pytest.mark.usefixtures("patient_attempts")
+def test_a_renewal_needs_no_place(make_client, mock, monkeypatch):
+    def renewals():
+        return sum(request.method == "PUT" for request in mock.requests)
+
+    began = _slot.now()
+    monkeypatch.setattr(_slot, "now", lambda: began)  # The lease never ends.
     limiter = make_client("blocking", mock.addresses, max_in_flight=1)
-    mock.answers = [slot(3000)]
-    answers = {"PUT": slot(3_600_000), "DELETE": GIVEN_BACK}
+    mock.answers = [slot(100)]
+    answers = {"PUT": slot(100), "DELETE": GIVEN_BACK}
     with limiter.take_slot("job", "gpu"), all_places_taken(limiter, mock, 1, lambda r: answers[r.method]):
-        eventually(lambda: mock.requests[-1].method == "PUT", within=20)
+        goal = renewals() + 2  # One may have been under way.
+        eventually(lambda: renewals() >= goal, within=20)
 
 
 def test_a_cancelled_call_leaves_its_place_or_its_position(mock):
@@ -131,6 +154,7 @@ def test_a_cancelled_call_leaves_its_place_or_its_position(mock):
 
 
 @pytest.mark.parametrize("kind", [int, _cluster.DefaultTimeout])
+@pytest.mark.usefixtures("patient_attempts")
 def test_only_without_a_chosen_timeout_a_call_waits_on_while_the_queue_moves(connect, mock, kind):
     mock.answers = [lambda _: time.sleep(0.05) or ALLOWED]
     limiter = connect(mock.addresses, max_in_flight=1, timeout=kind(2))
@@ -170,10 +194,10 @@ def is_admitted(limiter, *arguments, **options):
         return False
 
 
-def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connect, mock):
-    mock.answers, mock.undo_answers = [UNDECIDED], [UNDECIDED]
+def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connect, mock, outage):
+    mock.answers, mock.undo_answers = [outage], [UNDECIDED]
     limiter = connect(mock.addresses, exactly_once=True)
-    assert not is_admitted(limiter, "api", "first", timeout=1)
+    assert not is_admitted(limiter, "api", "first")
     permits = [Permit("api", "ann", 5, "pro")]
     for call in [
         lambda: limiter.acquire("api", "later", fail_fast=True),
@@ -190,30 +214,31 @@ def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connec
     eventually(lambda: is_admitted(limiter, "api", "last"))
 
 
-def test_other_calls_are_sent_in_an_outage_and_their_verdict_ends_it(connect, mock):
-    mock.answers = [lambda request: ALLOWED if request.body["key"] == "bob" else UNDECIDED]
+def test_other_calls_are_sent_in_an_outage_and_their_verdict_ends_it(connect, mock, outage):
+    mock.answers = [lambda request: ALLOWED if request.body["key"] == "bob" else outage(request)]
     limiter = connect(mock.addresses)
-    assert not is_admitted(limiter, "api", "ann", timeout=1)
+    assert not is_admitted(limiter, "api", "ann")
     assert limiter.acquire("api", "bob")
     assert is_admitted(limiter, "api", "bob")
 
 
-def test_a_key_that_fails_while_others_pass_is_no_outage(connect, mock):
+def test_a_key_that_fails_while_others_pass_is_no_outage(connect, mock, skip_time):
     mock.answers = [lambda request: ALLOWED if request.body["key"] == "bob" else UNDECIDED]
     limiter = connect(mock.addresses[0])
     with ThreadPoolExecutor() as threads:
-        failing = threads.submit(is_admitted, limiter, "api", "ann", timeout=1.5)
+        failing = threads.submit(is_admitted, limiter, "api", "ann")
         eventually(lambda: mock.requests)
         assert is_admitted(limiter, "api", "bob")
+        skip_time(PATIENT["timeout"])
         assert not failing.result()
     assert is_admitted(limiter, "api", "bob")
 
 
-def test_an_outage_is_forgotten_once_no_call_asks_about_it(connect, mock, monkeypatch):
+def test_an_outage_is_forgotten_once_no_call_asks_about_it(connect, mock, monkeypatch, outage):
     monkeypatch.setattr(_cluster, "OUTAGE_WATCH_SECONDS", 0.1)
-    mock.answers = [lambda request: ALLOWED if request.body["key"] == "bob" else UNDECIDED]
+    mock.answers = [lambda request: ALLOWED if request.body["key"] == "bob" else outage(request)]
     limiter = connect(mock.addresses)
-    assert not is_admitted(limiter, "api", "ann", timeout=1)
+    assert not is_admitted(limiter, "api", "ann")
     eventually(lambda: not limiter._calls._cluster._known_outage(), within=20)
     assert is_admitted(limiter, "api", "bob")
 
@@ -231,15 +256,15 @@ def test_an_outage_lasts_while_a_majority_is_dead(make_client, tmp_path, monkeyp
     monkeypatch.setattr(_cluster.Cluster, "_probe", noted)
     with RealNodes(tmp_path, 3) as nodes:
         nodes.wait_until_ready()
-        limiter = make_client("blocking", nodes.addresses, exactly_once=True, attempt_timeout=2)
+        limiter = make_client("blocking", nodes.addresses, exactly_once=True, attempt_timeout=5)
         assert limiter.acquire("bill", "before")
         nodes.kill(1)
         nodes.kill(2)
-        assert not is_admitted(limiter, "bill", "ann", timeout=3)
+        assert not is_admitted(limiter, "bill", "ann", timeout=6)
         eventually(lambda: len(looks) >= 2)
         with pytest.raises(Unavailable, match="known to be unavailable"):
             limiter.acquire("bill", "bob", fail_fast=True)
         nodes.start(1)
         eventually(lambda: is_admitted(limiter, "bill", "bob"), within=120)
         nodes.wait_until_ready()
-        assert nodes.export("bill")["bob"] == 1
+        eventually(lambda: nodes.export("bill")["bob"] == 1)  # An attempt that has failed is undone in the background.

@@ -14,7 +14,8 @@ import pytest
 from millrace_client import InvalidCall, Permit
 from millrace_client.testing import cluster
 from mock_nodes import eventually
-from real_nodes import BINARY, ENVIRONMENT, free_ports
+from ports import free_ports
+from real_nodes import BINARY, ENVIRONMENT
 
 pytestmark = pytest.mark.system
 

@@ -16,12 +16,13 @@ from millrace_client import AsyncClient, Client, Refused, Unavailable, _backlog
 from mock_nodes import eventually
 from real_nodes import RealNodes
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.lengthy]
 
 # A customer's four visitors each ask for 30 tokens about once a second, which is twice its rate.
 RULES = "rules: [{name: api, rate: {tokens: 60, per: 1s}, quota: 100000000/720h}]"
-CROWD = 8
-"""Each client also serves so many visitors at the same moment, so that their calls are joined."""
+CROWD = [f"crowd-{i}" for i in (0, 1, 2, 3, 4, 5, 5, 5)]
+"""Each client also serves these visitors at the same moment. So their calls are joined, and however slow the machine
+is, the last customer exceeds its rate."""
 VISITORS = 4 * ["ann", "bob"]
 EXACT = {"exactly_once": True, "timeout": 3}
 """The settings of a third client. The other two have only the addresses."""
@@ -94,10 +95,10 @@ class Application:
             while not self.stop.wait(random.uniform(0, 1.5)):
                 request(customer)
 
-        with Client(addresses) as limiter, ThreadPoolExecutor(len(VISITORS) + CROWD) as threads:
+        with Client(addresses) as limiter, ThreadPoolExecutor(len(VISITORS) + len(CROWD)) as threads:
             visits = threads.map(visit, VISITORS)
             while not self.stop.wait(0.5):
-                list(threads.map(request, [f"crowd-{i}" for i in range(CROWD)]))
+                list(threads.map(request, CROWD))
             list(visits)
 
     async def run_async(self, addresses, name, **settings):
@@ -117,7 +118,7 @@ class Application:
                 await asyncio.sleep(random.uniform(0, 1.5))
 
         async with AsyncClient(addresses, **settings) as limiter:
-            await asyncio.gather(*map(visit, VISITORS), visit(*(f"crowd-{i}" for i in range(CROWD))))
+            await asyncio.gather(*map(visit, VISITORS), visit(*CROWD))
 
 
 def disturb(nodes, application):

@@ -6,10 +6,9 @@ from collections import Counter
 
 import pytest
 
-from guide import Step, follow, step_with, steps_of
+from guide import Step, follow, move_dev_cluster, step_with, steps_of
 from millrace_client import testing
 from mock_nodes import ALLOWED, DROP, UNDECIDED
-from ports import free_dev_offset
 from real_nodes import BINARY
 
 INVOICES = "from accounts import limiter; from invoice import invoices; billed = set()"
@@ -21,11 +20,8 @@ BILLED = {"acme/bob": (100, 499), "acme/carol": (1, 499)}
 @pytest.mark.system
 @pytest.mark.lengthy
 def test_the_tutorial_prints_what_it_shows(database, tmp_path):
-    offset = free_dev_offset()
     # test_install.py installs the package.
     steps = [step for step in steps_of("billing") if not step.command.startswith("pip install")]
-    for step in steps:
-        step.command = step.command.replace("millrace dev", f"millrace dev --port-offset {offset}")
     # Carol's worker must report its progress before it is killed, also on a busy machine.
     often = "echo 'from millrace_client import _progress; _progress.REPORT_SECONDS = 1' >> accounts.py"
     steps.insert(steps.index(step_with("cat > service.py", "billing")), Step(often))
@@ -33,7 +29,7 @@ def test_the_tutorial_prints_what_it_shows(database, tmp_path):
         place = [step.command for step in steps].index(f"billed {key}")
         check = f"n=$(billed {key} | cut -d, -f2); if (({least} <= n && n <= {most})); then echo ok; else echo $n; fi"
         steps.insert(place + 1, Step(check, ["ok"]))
-    follow(steps, [f"127.0.0.1:{8081 + offset + i}" for i in range(3)], tmp_path, database=database)
+    follow(steps, move_dev_cluster(steps), tmp_path, database=database)
 
 
 @pytest.mark.system

@@ -27,7 +27,8 @@ from mock_nodes import (
     eventually,
     problem,
 )
-from real_nodes import ROOT, free_ports
+from ports import free_ports
+from real_nodes import ROOT
 
 CALLS = pytest.mark.parametrize(
     "call",
@@ -38,11 +39,6 @@ CALLS = pytest.mark.parametrize(
     ],
     ids=["acquire", "acquire_all", "reserve"],
 )
-
-
-@pytest.fixture(autouse=True)
-def _patient_closing(monkeypatch):
-    monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 60)
 
 
 def subjects(requests):
@@ -64,6 +60,7 @@ def test_a_refusal_after_a_lost_answer_is_undone_until_a_node_confirms(connect, 
 
 
 @CALLS
+@pytest.mark.usefixtures("patient_attempts")
 def test_an_unavailable_call_is_undone_and_its_repeat_is_another_invocation(connect, mock, call, monkeypatch):
     monkeypatch.setattr(_backlog, "TURN_SECONDS", 0.3)
     mock.answers, mock.undo_answers = [UNDECIDED], [*20 * [UNDECIDED], UNDONE]
@@ -146,6 +143,7 @@ def test_the_backlog_has_a_limit_and_closing_names_what_is_left(connect, mock, c
     assert ("job-3" in full, "job-1" in closed, "job-2" in closed, "secret" in caplog.text) == (True, True, True, False)
 
 
+@pytest.mark.usefixtures("patient_attempts")
 def test_an_undo_is_given_up_after_an_hour(connect, mock, caplog, monkeypatch):
     monkeypatch.setattr(_backlog, "TURN_SECONDS", 0.1)
     monkeypatch.setattr(_backlog, "KEPT_SECONDS", 0.3)
@@ -235,6 +233,7 @@ def test_an_undone_reservation_is_not_cancelled_too(connect, mock):
     assert (len(mock.requests), len(mock.undos)) == (1, 1)
 
 
+@pytest.mark.usefixtures("patient_attempts")
 def test_a_cancel_that_gets_through_too_late_undoes_the_reservation(connect, mock):
     status, gone = problem(404, "no-open-reservation")
     mock.answers = [RESERVED, UNDECIDED]

@@ -10,7 +10,7 @@ import pytest
 from fastapi.testclient import TestClient
 
 from millrace_client import ASGIMiddleware, AsyncClient, Client, InvalidCall, Overloaded, WSGIMiddleware, address_key
-from mock_nodes import ALLOWED, HANG, REFUSED, UNDECIDED, eventually
+from mock_nodes import ALLOWED, HANG, REFUSED, eventually
 from real_nodes import RealNodes
 
 
@@ -175,9 +175,9 @@ def test_a_refusal_names_the_policy_that_the_node_names(web, cluster, key):
 
 
 @pytest.mark.parametrize(("fail_open", "status"), [(True, 200), (False, 503)])
-def test_only_the_first_visitor_waits_in_an_outage(web, mock, fail_open, status):
-    mock.answers = [UNDECIDED]
-    app = limited(web, mock.addresses, fail_open=fail_open, timeout=1)
+def test_only_the_first_visitor_waits_in_an_outage(web, mock, outage, fail_open, status):
+    mock.answers = [outage]
+    app = limited(web, mock.addresses, fail_open=fail_open)
     assert [web.call(app, f"192.0.2.{i}").status for i in range(20)] == 20 * [status]
     assert {request.body["key"] for request in mock.requests if request.body["cost"]} == {"192.0.2.0"}
     mock.answers = [REFUSED]
