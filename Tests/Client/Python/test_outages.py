@@ -43,6 +43,13 @@ def looks_at(mock, rule):
     return [request for request in mock.requests if rules_of(request) == {rule} and request.body.get("cost") == 0]
 
 
+def is_granted(limiter):
+    try:
+        return limiter.take_slot("job", "later", fail_fast=True).allowed
+    except Unavailable:
+        return False
+
+
 def known():
     return pytest.raises(Unavailable, match="known to be unavailable")
 
@@ -135,12 +142,6 @@ def test_the_probe_asks_about_a_bounded_number_of_rules(connect, mock, begin_out
 
 
 def test_slots_find_an_outage_and_fail_unsent_until_a_node_is_ready(connect, mock, outage):
-    def is_granted():
-        try:
-            return limiter.take_slot("job", "later", fail_fast=True).allowed
-        except Unavailable:
-            return False
-
     mock.answers, limiter = [outage], connect(mock.addresses)
     with pytest.raises(Unavailable, match="no verdict within"):
         limiter.take_slot("job", "first", fail_fast=True)
@@ -148,7 +149,18 @@ def test_slots_find_an_outage_and_fail_unsent_until_a_node_is_ready(connect, moc
         limiter.take_slot("job", "later", wait=5, fail_fast=True)
     assert {request.body["key"] for request in mock.requests} == {"first"}
     mock.answers, mock.ready = [slot(3_600_000)], {2}
-    eventually(is_granted)
+    eventually(lambda: is_granted(limiter))
+
+
+def test_a_proxy_that_hides_readiness_does_not_keep_slots_failing(make_client, mock, outage, monkeypatch):
+    def answer(request, usual=mock._answer):
+        return (404, b"<html>") if request.path == "/readyz" else usual(request)
+
+    monkeypatch.setattr(mock, "_answer", answer)
+    mock.answers, limiter = [outage], make_client("blocking", mock.addresses)
+    assert not is_granted(limiter)
+    mock.answers = [slot(3_600_000)]
+    eventually(lambda: is_granted(limiter))
 
 
 def test_a_slots_block_ends_at_once_in_a_known_outage(make_client, mock, begin_outage):

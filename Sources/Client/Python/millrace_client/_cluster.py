@@ -188,7 +188,7 @@ class Cluster:
 
     def _is_left_to_the_probe(self, call: Call) -> bool:
         """For keys that it has owned, a node that is cut off may give answers that look like the cluster's."""
-        return self._known_outage() is not None and (self._answered.cover(call) or call.only_looks())
+        return bool(self._outage and self._known_outage()) and (self._answered.cover(call) or call.only_looks())
 
     def _note_decision(self) -> None:
         self._decided_at, self._outage = now(), None
@@ -217,7 +217,10 @@ class Cluster:
                     if self._outage is not outage:
                         return
                     outage.known_until = self._end_of_next_probe()
-                    if verdict := (yield from self._probe(node, look)):
+                    if not look.permits():
+                        if (status := (yield from self._readiness_of(node))) and status < 500:
+                            self._note_decision()
+                    elif verdict := (yield from self._probe(node, look)):
                         yield from self._weigh(verdict, look, outage)
                     elif node.health == Health.SILENT:
                         break
@@ -229,11 +232,15 @@ class Cluster:
         """A node answers a look at a key that it has owned even while it is cut off, and does not say so."""
         if not _shows_health(verdict, look):
             return self._answered.note_answer(look)
-        asked = yield from self._send_alone(self._prepare(readiness(), [verdict.node], 0, self._attempt_timeout))
-        if not (isinstance(asked, Answer) and asked.status == 503):  # A proxy need not pass /readyz on.
+        if (yield from self._readiness_of(verdict.node)) != 503:
             return self._note_decision()
         verdict.node.health = Health.UNDECIDED
         return None if outage.has_stalled(look) else self._answered.note_answer(look)
+
+    def _readiness_of(self, node: Node) -> Steps[int | None]:
+        """The status of its /readyz. A proxy need not pass that path on, so 404 must keep no outage going."""
+        outcome = yield from self._send_alone(self._prepare(readiness(), [node], 0, self._attempt_timeout))
+        return outcome.status if isinstance(outcome, Answer) else None
 
     def _end_of_next_probe(self) -> float:
         return now() + self._attempt_timeout + 2 * PROBE_INTERVAL
