@@ -64,10 +64,11 @@ def test_each_undo_of_a_batch_has_its_own_fate(make_client, mock, go_on, caplog)
     assert ["has failed" in message for message in caplog.messages] == [True]
 
 
-def test_a_refused_flood_neither_displaces_nor_delays_other_undos(connect, mock, go_on, monkeypatch, caplog):
+@pytest.mark.parametrize("lost", [[], [UNDECIDED]], ids=["slow", "repeated"])
+def test_a_refused_flood_neither_displaces_nor_delays_other_undos(connect, mock, go_on, monkeypatch, caplog, lost):
     monkeypatch.setattr(_backlog, "MAXIMUM_ENTRIES", 5)
     monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 0)
-    mock.answers = [lambda request: REFUSED if request.body["key"] == "flood" else REMEMBERED]
+    mock.answers = [*12 * [*lost, REFUSED], REMEMBERED]
     limiter = connect(mock.addresses)
     for _ in range(12):
         assert not limiter.acquire("free", "flood")
@@ -76,7 +77,7 @@ def test_a_refused_flood_neither_displaces_nor_delays_other_undos(connect, mock,
     go_on.set()
     limiter.close()
     assert keys_of(mock.undos) == ["flood", *"abcde", *4 * ["flood"]]
-    assert ["slow refusals" in message for message in caplog.messages] == [True]
+    assert ["undos of refusals" in message for message in caplog.messages] == [True]
 
 
 def test_closing_names_what_is_left_in_short_lines(connect, mock, go_on, monkeypatch, caplog):
@@ -89,5 +90,5 @@ def test_closing_names_what_is_left_in_short_lines(connect, mock, go_on, monkeyp
         limiter.acquire("api", "ann", idempotency_key=f"job-{number}")._undo_later()
     limiter.close()
     refusals, *others = caplog.messages
-    assert "3 slow refusals" in refusals
+    assert "3 refusals" in refusals
     assert [[number for number in range(8) if f"job-{number}" in line] for line in others] == [[3, 4], [5, 6], [7]]

@@ -328,10 +328,14 @@ def test_a_call_that_is_cancelled_later_is_undone_and_harms_no_other(mock):
 
 
 def test_a_batch_for_which_nobody_waits_is_given_up(mock, never_overdue):
+    def asked():
+        """The undos of the cancelled calls may share batches too."""
+        return sum(batch.body["calls"][0]["do"] == "acquire" for batch in mock.batches)
+
     async def work(limiter):
         for count in (1, 2, 3):
             calls = burst("ab")(limiter)
-            await asyncio.to_thread(eventually, lambda count=count: len(mock.batches) == count, 20)
+            await asyncio.to_thread(eventually, lambda count=count: asked() == count, 20)
             calls.cancel()
             await asyncio.wait([calls])
             calls.exception()

@@ -30,6 +30,8 @@ from mock_nodes import (
 from ports import free_ports
 from real_nodes import ROOT
 
+CUT_OFF = (429, {**REFUSED[1], "isolated": True})
+"""Unlike the cluster's refusal, this leaves open whether an earlier attempt has counted."""
 CALLS = pytest.mark.parametrize(
     "call",
     [
@@ -132,7 +134,7 @@ def test_the_undo_of_a_cancelled_call_outlives_its_event_loop(mock, call):
 def test_the_backlog_has_a_limit_and_closing_names_what_is_left(connect, mock, caplog, monkeypatch):
     monkeypatch.setattr(_backlog, "MAXIMUM_ENTRIES", 2)
     monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 0.1)
-    mock.answers, mock.undo_answers = [*3 * [DROP, REFUSED], ALLOWED], [UNDECIDED]
+    mock.answers, mock.undo_answers = [*3 * [DROP, CUT_OFF], ALLOWED], [UNDECIDED]
     limiter = connect(mock.addresses, exactly_once=True)
     for job in ("job-1", "job-2", "job-3"):
         limiter.acquire("api", "secret", idempotency_key=job)
@@ -147,7 +149,7 @@ def test_the_backlog_has_a_limit_and_closing_names_what_is_left(connect, mock, c
 def test_an_undo_is_given_up_after_an_hour(connect, mock, caplog, monkeypatch):
     monkeypatch.setattr(_backlog, "TURN_SECONDS", 0.1)
     monkeypatch.setattr(_backlog, "KEPT_SECONDS", 0.3)
-    mock.answers, mock.undo_answers = [DROP, REFUSED], [UNDECIDED]
+    mock.answers, mock.undo_answers = [DROP, CUT_OFF], [UNDECIDED]
     connect(mock.addresses).acquire("api", "ann", idempotency_key="job-7")
     eventually(lambda: "'job-7' has failed" in caplog.text)
 

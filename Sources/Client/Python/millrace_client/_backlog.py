@@ -24,7 +24,7 @@ from ._places import Bound
 from ._steps import Sleep, Steps, T, now
 
 MAXIMUM_ENTRIES = 10_000
-"""The undos of slow refusals have as much room again."""
+"""The undos of refusals have as much room again."""
 MAXIMUM_PRECAUTIONS = 1000
 RELIEF_ENTRIES = 500
 """From so many entries on, new calls wait for the threads."""
@@ -112,7 +112,7 @@ class Crew:
         # Once it is closed, the threads drop them.
         names = sorted(entry.name for entry in list(self.entries[Stake.BILL]))
         if refusals := len(self.entries[Stake.REFUSAL]):
-            log.warning("the client ends, and no node has confirmed the undos of %d slow refusals", refusals)
+            log.warning("the client ends, and no node has confirmed the undos of %d refusals", refusals)
         self.closed.set()
         self.driver.close()
         for first in range(0, len(names), NAMES_IN_A_WARNING):
@@ -208,7 +208,7 @@ def _fail(entry: Entry, error: Exception) -> None:
     if entry.stake is Stake.BILL:
         log.warning("%s has failed, so the bill may differ: %s", entry.name, error)
     elif entry.stake is Stake.REFUSAL:
-        warn_once(f"undos of slow refusals end with {type(error).__name__}, so a proxy's late copies may be billed")
+        warn_once(f"undos of refusals end with {type(error).__name__}, so late copies of those calls may be billed")
     entry.result.set_exception(error)
 
 

@@ -19,7 +19,7 @@ class Stake(Enum):
 
     BILL = auto()
     REFUSAL = auto()
-    """It undoes a slow refusal, of which a proxy may have sent a copy. Any visitor can cause a flood of these."""
+    """It undoes a refusal, since a copy of the call may be under way. Any visitor can cause a flood of these."""
     PRECAUTION = auto()
     """It probably changes no bill. So closing does not wait for it, and its failure is not reported."""
 

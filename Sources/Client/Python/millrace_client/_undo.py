@@ -92,7 +92,7 @@ class Invocation:
 
     def ask(self, timeout: float | None) -> Steps[Answer]:
         """Unless the caller is told "allowed", this undoes what an unanswered attempt may have counted."""
-        call, stands = self._call, False
+        call, stands, stake = self._call, False, Stake.BILL
         yield IfInterrupted(self._regret)
         if crew := self._means.backlog.crew_that_is_behind():
             yield from crew.catch_up()
@@ -104,12 +104,15 @@ class Invocation:
             stands = answer.status == 200 and not (answer.body.get("isolated") and "id" in answer.body)
             if "remembered" in answer.body and call.automatic_id and answer.is_the_only_one(call, now()):
                 self._receipt = self._means.releaser.receipt(call.automatic_id)
-            if not (stands or call.is_in_doubt or self._is_guarded) and self._means.slow_refusals.needs_undo(answer):
-                self._discard(Stake.REFUSAL)
+            if not (stands or call.is_in_doubt or self._is_guarded):
+                call.is_in_doubt = self._means.slow_refusals.needs_undo(answer)
+            # The cluster would have replayed an attempt that had counted. A node that is cut off cannot know of one.
+            if answer.status == 429 and not answer.body.get("isolated"):
+                stake = Stake.REFUSAL
             return answer
         finally:
             if call.is_in_doubt and not stands:
-                self._discard()
+                self._discard(stake)
 
     def finish(self, *other_ids: str) -> None:
         """The call needs no further request. Unless it is undone, its id and these are released when it is dropped."""
