@@ -55,7 +55,7 @@ struct OldRows {
     private func expectEndsOfCalls() throws {
         let late: HTTPAnswer = try end("dan", reserving: 400, with: "commit", #"{"actual":120}"#)
         let cancel: HTTPAnswer = try end("eve", reserving: 80, with: "cancel", "")
-        #expect([late.status, cancel.status] == [200, 200], "\([late, cancel])")
+        #expect(late.status == 200 && cancel.status == 200, "\([late, cancel])")
         // The take-back gets the credits that it has missed.
         #expect(try node.get("/v1/key?rule=pay&key=eve").json["credits"] as? Int == 0)
         let undo: HTTPAnswer = try ask("/v1/undo", "fay", 9, headers: ["Millrace-Call": "call-fay"])
