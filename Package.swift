@@ -10,7 +10,10 @@ import PackageDescription
 //
 // Targets follow use. A service that embeds the client builds neither Raft, the state machine nor Owners, and a
 // server contains no measurements or studies. The traits Server and Hummingbird guard the dependencies that the client
-// does not need. Both are on by default, so that `swift build` works in a clone.
+// does not need. Server includes those of Hummingbird, and is on by default, so that `swift build` works in a clone.
+//
+// No package may have two traits on. SwiftPM passes them to the compiler in the order of a hash table, so any build
+// could look like one with new flags, and compile everything again. `.ci/run` checks that.
 //
 // ExistentialAny shows where values are boxed. MemberImportVisibility and InternalImportsByDefault make imports mean
 // what they say, which ImportTests relies on. Warnings are errors only with MILLRACE_STRICT, so that a newer compiler
@@ -45,7 +48,7 @@ let nioPosix = product("NIOPosix", of: "swift-nio")
 let tracing = product("Tracing", of: "swift-distributed-tracing")
 let unixSignals = product("UnixSignals", of: "swift-service-lifecycle")
 
-let hummingbird = product("Hummingbird", of: "hummingbird", for: "Hummingbird")
+let hummingbird = product("Hummingbird", of: "hummingbird", for: "Hummingbird", "Server")
 
 let argumentParser = product("ArgumentParser", of: "swift-argument-parser", for: "Server")
 let asn1 = product("SwiftASN1", of: "swift-asn1", for: "Server")
@@ -178,6 +181,7 @@ let simulations: [Target] = [
         "Simulations/Tools/simulate", "MillraceElections", "MillraceModelRuns", "MillraceMutants", "MillraceStrategies",
         "MillraceTrafficReplay", "MillraceWorkloadFiles", argumentParser),
     program("Simulations/Lab/runtime-bench", "MillraceNodeRuntime"),
+    program("Simulations/Lab/counted-node", "MillraceServer"),
     .target(name: "CMillraceTableWalk", path: "Simulations/Lab/CTableWalk"),
     program(
         "Simulations/Lab/millrace-lab", "CMillraceTableWalk", "MillraceCommandLineSupport", "MillraceClient",
@@ -294,9 +298,9 @@ let package = Package(
     platforms: [.macOS(.v26)],
     products: libraries + programs,
     traits: [
-        .trait(name: "Server", description: "The programs. An application that embeds the client does not need it."),
+        .trait(name: "Server", description: "Everything. An application that embeds the client does not need it."),
         .trait(name: "Hummingbird", description: "MillraceHummingbird, the middleware."),
-        .default(enabledTraits: ["Server", "Hummingbird"]),
+        .default(enabledTraits: ["Server"]),
     ],
     dependencies: [
         // The client compiles with these versions. For the server, Hummingbird asks for newer ones.
@@ -315,7 +319,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-extras.git", from: "1.35.2"),
         .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
         .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
-        .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0"),
+        .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", .upToNextMinor(from: "0.2.0")),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: ["FullFoundation"]),
         // RuleFiles imports its target CYaml, which is no product, so any release may change it.
