@@ -10,7 +10,7 @@ from http.client import HTTPResponse
 import grpc  # type: ignore[import-untyped]
 from callgrind import CountError
 from node import PATIENCE, Ports
-from redis import Redis
+from redis import Redis, RedisError
 
 RULES: str = """
 rules: [{name: bench, rate: 1000000/s}]
@@ -22,6 +22,8 @@ descriptors: [{key: user, rate_limit: {unit: second, requests_per_unit: 1000000}
 
 # Sends one request, and says how many of its calls were admitted.
 Request = Callable[[], int]
+# What a request raises if the node answers with an error, or ends the connection.
+FAILURES: tuple[type[Exception], ...] = (CountError, ConnectionError, RedisError, grpc.RpcError)
 
 
 @dataclass(frozen=True)
