@@ -153,7 +153,7 @@ extension SystemTests {
             guard node.id == 1 else { return }
             let archive = Repository.file("Tests/Fixtures/\(name).tar.gz").path
             let arguments = ["-xzf", archive, "-C", URL(filePath: node.dataFolder).deletingLastPathComponent().path]
-            let result = try? Binary.run(program: "/bin/tar", arguments)
+            let result = try? Binary.run(program: "/bin/tar", arguments, within: 180)
             #expect(result?.code == 0)
         }
 

@@ -42,7 +42,7 @@ extension SystemTests {
             try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
             defer { try? FileManager.default.removeItem(at: folder) }
             let file: String = Repository.file("Tests/Fixtures/\(archive).tar.gz").path
-            try #require(try Binary.run(program: "/bin/tar", ["-xzf", file, "-C", folder.path]).code == 0)
+            try #require(try Binary.run(program: "/bin/tar", ["-xzf", file, "-C", folder.path], within: 180).code == 0)
             return try (1...3).map { node in
                 let disk = try FileDisk(path: folder.appending(path: "data-\(node)").path, onlyReads: true)
                 defer { disk.close() }
