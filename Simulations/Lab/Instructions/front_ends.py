@@ -1,6 +1,6 @@
 """Counts what a front end does for a call, from the socket to the socket.
 
-A node also works as time passes, and more so on a busy machine. Most of that is on other threads than the connection's.
+A node also works as time passes, and more so on a busy machine. Most of that is on threads that are not counted.
 The rest, such as renewing an allowance, only adds to a count. So the least of several rounds is steady.
 """
 
@@ -32,8 +32,8 @@ def count_round(load: Load, node: Node) -> float:
     with load.connect(node.ports, load.depth) as request:
         # The first request opens the connection, which is not counted.
         request()
-        node.take_counts()
+        node.take_count()
         admitted = sum(request() for _ in range(REQUESTS))
         if admitted != calls:
             raise CountError(f"only {admitted} of {calls} calls were admitted")
-        return max(node.take_counts()) / calls
+        return node.take_count() / calls

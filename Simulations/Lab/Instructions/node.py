@@ -35,15 +35,16 @@ class Node:
         self._process: subprocess.Popen[bytes] = process
         self._folder: Path = folder
 
-    def take_counts(self) -> list[int]:
-        """The instructions of each thread since the last time."""
+    def take_count(self) -> int:
+        """The instructions of the front ends' thread since the last time."""
         dump = ["vgdb", f"--pid={self._process.pid}", "--max-invoke-ms=0", "dump"]
         subprocess.run(dump, env=callgrind.ENVIRONMENT, capture_output=True, check=True, timeout=PATIENCE)
-        profiles = list(self._folder.glob("profile.*"))
-        counts = [callgrind.instructions(profile) for profile in profiles]
-        for profile in profiles:
+        # Each thread has a profile. counted-node starts that of its front ends first, so that has the number 2.
+        (own,) = self._folder.glob("profile.*-02")
+        count = callgrind.instructions(own)
+        for profile in list(self._folder.glob("profile.*")):
             profile.unlink()
-        return counts
+        return count
 
     def wait_until_ready(self) -> None:
         end = time.monotonic() + PATIENCE
