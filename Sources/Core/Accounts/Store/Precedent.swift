@@ -1,3 +1,4 @@
+import MillraceBasics
 import MillraceTables
 import MillraceLimiterCore
 
@@ -42,17 +43,27 @@ final class Precedent: Sendable {
     private let until: Int64
     private let rate: BucketTerms?
 
-    /// Nil unless the ruling has admitted its call under one plain quota of the calendar, and left a usual cell in
-    /// `keys`.
+    /// Whether a ruling has admitted its call under one plain quota of the calendar. Every call that the judge admits
+    /// comes here, so this looks into no table.
+    static func mayFollow(from ruling: borrowing Ruling) -> Bool {
+        guard ruling.answer.admitted == 1, ruling.answer.windows.count == 1, ruling.paid == 0,
+            ruling.answer.life == AccountAnswer.maximumLife, ruling.answer.borrowed == 0,
+            ruling.answer.rate?.dueIn ?? 0 == 0, (1...2).contains(ruling.windows.count)
+        else { return false }
+        var isPlain: Bool = true
+        ruling.windows.span.forEachInPlace { place, window in
+            if window.isSpared || !window.isPlain || window.terms.period?.unit == nil { isPlain = false }
+            if place == 0, !window.terms.options.isEmpty { isPlain = false }
+        }
+        return isPlain
+    }
+
+    /// Nil unless the ruling has left a usual cell in `keys`. ``mayFollow(from:)`` must hold for it.
     init?(
         _ ruling: Ruling, about usual: Case, under policy: AccountPolicy, of account: BucketID, in keys: KeyStore,
         _ semantics: Semantics
     ) {
-        guard ruling.answer.admitted == 1, ruling.answer.life == AccountAnswer.maximumLife,
-            ruling.answer.borrowed == 0, ruling.answer.rate?.dueIn ?? 0 == 0, ruling.answer.windows.count == 1,
-            ruling.windows.count <= 2, !ruling.windows.contains(where: \.isSpared), let open = keys.customers[account],
-            ruling.windows[0].terms.options.isEmpty, ruling.windows.allSatisfy(\.isPlain),
-            ruling.windows[0].terms.id == open.shape.counterID(in: account),
+        guard let open = keys.customers[account], ruling.windows[0].terms.id == open.shape.counterID(in: account),
             let counter = open.shape.counter, counter.lentUntil == 0, counter.granted == 0, counter.minutes == 0,
             let name = open.shape.name, name.heldUntil == (ruling.answer.isPlanStored || usual.hasCalendar ? .max : 0),
             (open.shape.rate?.wasReset == false) == (ruling.rate != nil), ruling.rate != nil || open.shape.rate == nil

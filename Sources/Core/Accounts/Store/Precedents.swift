@@ -122,8 +122,7 @@ struct Precedents {
 
     /// Keeps a ruling that was just saved as a precedent, if it can be one.
     mutating func learn(from ruling: Ruling, about request: AccountRequest, _ books: inout Books) {
-        guard ruling.answer.admitted == 1, !ruling.windows.isEmpty,
-            let cell = books.store.keys.customers.cells[request.account],
+        guard Precedent.mayFollow(from: ruling), let cell = books.store.keys.customers.cells[request.account],
             var usual = usualCase(of: request, in: cell, books, at: books.now.time),
             books.rules.homes[usual.rule]?.mayInherit(at: books.now.clock) == false,
             let policy = books.rules.policies[usual.rule],

@@ -2,18 +2,19 @@
 ///
 /// This is a binary heap. After a failover, thousands of old requests get new tickets at once. In a sorted list, each
 /// of them would have to pass all later ones.
+@usableFromInline
 package struct Deadlines: Sendable {
     private typealias Entry = (deadline: ClockTime, ticket: UInt64)
     private var heap: [Entry] = []
 
-    package init() {}
+    @usableFromInline package init() {}
 
-    package var count: Int { heap.count }
-    package var earliest: ClockTime? { heap.first?.deadline }
+    @usableFromInline package var count: Int { heap.count }
+    @usableFromInline package var earliest: ClockTime? { heap.first?.deadline }
 
     package mutating func removeAll() { heap.clear() }
 
-    package mutating func insert(_ ticket: UInt64, at deadline: ClockTime) {
+    @usableFromInline package mutating func insert(_ ticket: UInt64, at deadline: ClockTime) {
         var place = heap.count
         heap.append((deadline, ticket))
         while place > 0, heap[place] < heap[(place - 1) / 2] {
@@ -24,7 +25,7 @@ package struct Deadlines: Sendable {
 
     /// Takes the ticket with the earliest deadline; nil if that is later than `now`. If two deadlines are equal, the
     /// older ticket comes first.
-    package mutating func takeDue(at now: ClockTime) -> UInt64? {
+    @usableFromInline package mutating func takeDue(at now: ClockTime) -> UInt64? {
         guard let first = heap.first, first.deadline <= now else { return nil }
         heap.swapAt(0, heap.count - 1)
         heap.removeLast()

@@ -1,64 +1,62 @@
-package import MillraceLimiterCore
+public import MillraceLimiterCore
 
 /// Open reservations by their ids. When it fills up, the greediest callers are refused first.
+///
+/// It is inlinable, since its users are in other modules. Unspecialised, it costs a reservation 24,000 instructions.
+@usableFromInline
 package struct ReservationTable<Value: Sendable>: Sendable {
     /// What one call has reserved.
+    @usableFromInline
     package struct Entry: Sendable {
-        package var value: Value
+        @usableFromInline package var value: Value
         /// The key of each permit.
-        package var keys: [BucketID]
-        fileprivate var caller: Caller
-        package var deadline: Int64
+        @usableFromInline package var keys: [BucketID]
+        @usableFromInline var caller: ReservingCaller
+        @usableFromInline package var deadline: Int64
         /// From when on its caller counts as dead if places are short.
-        fileprivate var staleAt: Int64
+        @usableFromInline var staleAt: Int64
         /// Whether it has some of the ``ReservationTable/keptPlaces``.
-        package var isKept: Bool = false
+        @usableFromInline package var isKept: Bool = false
 
-        package init(
+        @inlinable package init(
             _ value: Value, keys: [BucketID], rule: UInt64, address: UInt64, deadline: Int64, staleAt: Int64 = .max
         ) {
             (self.value, self.keys, self.deadline, self.staleAt) = (value, keys, deadline, staleAt)
-            caller = Caller(address: address, rule: rule)
+            caller = ReservingCaller(address: address, rule: rule)
         }
 
         /// An entry without permits takes a place, too.
-        fileprivate var places: Int { max(1, keys.count) }
+        @inlinable var places: Int { max(1, keys.count) }
     }
 
-    /// Services that share an address usually have rules of their own.
-    fileprivate struct Caller: Hashable {
-        var address: UInt64
-        var rule: UInt64
-    }
-
-    private var open: [UInt64: Entry] = [:]
+    @usableFromInline var open: [UInt64: Entry] = [:]
     /// The number of places that are taken: in all, and by each key, address and caller.
-    package private(set) var count: Int = 0
-    private var byKey: [BucketID: Set<UInt64>] = [:]
-    private var byAddress: [UInt64: Int] = [:]
-    private var byCaller: [Caller: Int] = [:]
-    private var keptByAddress: [UInt64: Int] = [:]
-    private var deadlines = Deadlines()
-    private var staleTimes = Deadlines()
+    @usableFromInline package internal(set) var count: Int = 0
+    @usableFromInline var byKey: [BucketID: Set<UInt64>] = [:]
+    @usableFromInline var byAddress: [UInt64: Int] = [:]
+    @usableFromInline var byCaller: [ReservingCaller: Int] = [:]
+    @usableFromInline var keptByAddress: [UInt64: Int] = [:]
+    @usableFromInline var deadlines = Deadlines()
+    @usableFromInline var staleTimes = Deadlines()
 
     /// The maximum number of open reservations.
-    package let capacity: Int
+    @usableFromInline package let capacity: Int
     /// The number of places that are kept for callers with fewer than ``fewPlaces``.
-    package var keptPlaces: Int { capacity / 8 }
-    package static var fewPlaces: Int { 32 }
+    @inlinable package var keptPlaces: Int { capacity / 8 }
+    @inlinable package static var fewPlaces: Int { 32 }
     /// The maximum number of kept places that one address gets.
-    package static var keptPlacesOfAddress: Int { 64 }
+    @inlinable package static var keptPlacesOfAddress: Int { 64 }
 
-    package init(capacity: Int = 262_144) { self.capacity = capacity }
+    @inlinable package init(capacity: Int = 262_144) { self.capacity = capacity }
 
     /// Returns false if there is no room, or if the id is in use.
-    package mutating func add(_ entry: Entry, as id: UInt64) -> Bool {
+    @inlinable package mutating func add(_ entry: Entry, as id: UInt64) -> Bool {
         var entry: Entry = entry
         entry.isKept = !hasRoom(for: entry, among: capacity - keptPlaces)
         return (!entry.isKept || hasKeptRoom(for: entry)) && insert(entry, as: id)
     }
 
-    package mutating func insert(_ entry: Entry, as id: UInt64) -> Bool {
+    @inlinable package mutating func insert(_ entry: Entry, as id: UInt64) -> Bool {
         guard open[id] == nil else { return false }
         open[id] = entry
         tally(entry, sign: 1)
@@ -67,13 +65,13 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         return true
     }
 
-    private mutating func schedule(_ entry: Entry, as id: UInt64) {
+    @inlinable mutating func schedule(_ entry: Entry, as id: UInt64) {
         deadlines.insert(id, at: ClockTime(ns: entry.deadline))
         if entry.staleAt < entry.deadline { staleTimes.insert(id, at: ClockTime(ns: entry.staleAt)) }
     }
 
     /// Removes a reservation; nil if it is not open.
-    package mutating func take(_ id: UInt64) -> Entry? {
+    @inlinable package mutating func take(_ id: UInt64) -> Entry? {
         guard let entry = open.removeValue(forKey: id) else { return nil }
         tally(entry, sign: -1)
         for key in entry.keys {
@@ -89,11 +87,11 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     }
 
     /// Whether ``takeExpired(at:most:)`` has left some whose deadline has come.
-    package func hasOverdue(at time: Int64) -> Bool { deadlines.earliest.map { $0.ns <= time } ?? false }
+    @inlinable package func hasOverdue(at time: Int64) -> Bool { deadlines.earliest.map { $0.ns <= time } ?? false }
 
     /// Removes up to `most` of those whose deadline has come, and of the stale ones if over a quarter of the places are
     /// still taken.
-    package mutating func takeExpired(at time: Int64, most: Int = .max) -> [Entry] {
+    @inlinable package mutating func takeExpired(at time: Int64, most: Int = .max) -> [Entry] {
         var expired: [Entry] = []
         while expired.count < most, let id = deadlines.takeDue(at: ClockTime(ns: time)) {
             if let entry = open[id], entry.deadline <= time { expired.append(take(id)!) }
@@ -105,52 +103,65 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         return expired
     }
 
-    package func contains(_ id: UInt64) -> Bool { open[id] != nil }
+    @inlinable package func contains(_ id: UInt64) -> Bool { open[id] != nil }
 
-    package func hasAny(of key: BucketID) -> Bool { count > 0 && byKey[key] != nil }
+    @inlinable package func hasAny(of key: BucketID) -> Bool { count > 0 && byKey[key] != nil }
 
     /// The reservations of a key, in no order.
-    package func ids(of key: BucketID) -> Set<UInt64> { count > 0 ? byKey[key] ?? [] : [] }
+    @inlinable package func ids(of key: BucketID) -> Set<UInt64> { count > 0 ? byKey[key] ?? [] : [] }
 
-    package subscript(id: UInt64) -> Value? { open[id]?.value }
+    @inlinable package subscript(id: UInt64) -> Value? { open[id]?.value }
 
-    package func deadline(of id: UInt64) -> Int64 { open[id]!.deadline }
+    @inlinable package func deadline(of id: UInt64) -> Int64 { open[id]!.deadline }
 
-    package mutating func replace(_ id: UInt64, with value: Value) { open[id]!.value = value }
+    @inlinable package mutating func replace(_ id: UInt64, with value: Value) { open[id]!.value = value }
 
-    package mutating func updateAll(_ change: (inout Value) -> Void) {
+    @inlinable package mutating func updateAll(_ change: (inout Value) -> Void) {
         for place in open.values.indices { change(&open.values[place].value) }
     }
 
     /// Replaces a value whose permits may have other keys. It keeps its places.
-    package mutating func replace(_ id: UInt64, with value: Value, keys: [BucketID]) {
+    @inlinable package mutating func replace(_ id: UInt64, with value: Value, keys: [BucketID]) {
         var entry: Entry = take(id)!
         (entry.value, entry.keys) = (value, keys)
         _ = insert(entry, as: id)
     }
 
     /// In the order of their ids.
-    package var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }
+    @inlinable package var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }
 
     /// A key must leave as many places as it has. An address may be a gateway with many callers, so it need only leave
     /// a seventh as many.
-    private func hasRoom(for entry: Entry, among places: Int) -> Bool {
+    @inlinable func hasRoom(for entry: Entry, among places: Int) -> Bool {
         let left: Int = places - count - entry.places
         return 7 * left >= byAddress[entry.caller.address, default: 0]
             && entry.keys.allSatisfy { left >= byKey[$0]?.count ?? 0 }
     }
 
-    private func hasKeptRoom(for entry: Entry) -> Bool {
+    @inlinable func hasKeptRoom(for entry: Entry) -> Bool {
         byCaller[entry.caller, default: 0] < Self.fewPlaces
             && keptByAddress[entry.caller.address, default: 0] + entry.places <= Self.keptPlacesOfAddress
             && hasRoom(for: entry, among: capacity)
     }
 
     /// Adds the entry's places to the counts, or subtracts them if `sign` is -1.
-    private mutating func tally(_ entry: Entry, sign: Int) {
+    @inlinable mutating func tally(_ entry: Entry, sign: Int) {
         count += sign * entry.places
         byAddress.add(sign * entry.places, to: entry.caller.address)
         byCaller.add(sign * entry.places, to: entry.caller)
         if entry.isKept { keptByAddress.add(sign * entry.places, to: entry.caller.address) }
+    }
+}
+
+/// Who has made a reservation. Services that share an address usually have rules of their own.
+@usableFromInline
+struct ReservingCaller: Hashable, Sendable {
+    @usableFromInline let address: UInt64
+    let rule: UInt64
+
+    @usableFromInline
+    init(address: UInt64, rule: UInt64) {
+        self.address = address
+        self.rule = rule
     }
 }
