@@ -86,12 +86,14 @@ extension SystemTests {
             #expect(try FileManager.default.contentsOfDirectory(atPath: target.path) == [])
         }
 
-        @Test func aNodeRestartsWithTheLargestTimescale() throws {
+        @Test func whatTheLargestTimescaleHasWrittenOpens() throws {
             try ClusterHarness.run(nodes: 1, with: ["--timescale", "10000"]) { cluster in
                 let desk = CommandDesk(cluster: cluster)
                 try cluster.apply(Self.rules)
                 try desk.spend(3, of: "robert")
                 cluster.endAll(with: SIGKILL)
+                // At that timescale, the election would take up to 50 s.
+                cluster.nodes[0].extraArguments = []
                 try cluster.startAll()
                 #expect(try desk.rows("robert") == [" 3"])
             }

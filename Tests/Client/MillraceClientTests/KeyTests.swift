@@ -10,7 +10,7 @@ extension SystemTests {
     @Test("A change of a key acts at once at its caller, and reaches a client that has an allowance")
     func changesReachAllClients() async throws {
         let rules: [Rule] = [
-            try rule("quota", quota: 1_000_000, plans: plans(pro: 2_000_000)),
+            try rule("quota", quota: 1_000_000, plans: plans(pro: 2_000_000)).lending(),
             try rule("rate", 1_000_000, burst: 1_000_000), try rule("scarce", 1, per: 3_600 * second, burst: 2),
         ]
         try await TestCluster.with(rules) { cluster in
@@ -22,11 +22,12 @@ extension SystemTests {
                         _ isExpected: (MillraceClient.Decision) -> Bool, at place: SourceLocation = #_sourceLocation
                     ) async throws {
                         for client in [other, caller] {
-                            _ = try await eventually {
+                            let decidesLocally: Bool = try await eventually {
                                 _ = try await admissions { try await client.tryAcquire(name, key: "k").isAllowed }
                                 guard try client.tryAcquireNow(name, key: "k") == nil else { return true }
                                 return try await client.peek(name, key: "k").isBlocked
                             }
+                            try #require(decidesLocally, sourceLocation: place)
                         }
                         try await change()
                         let end: ContinuousClock.Instant = .now + .seconds(1)

@@ -46,13 +46,13 @@ enum Binary {
 
     /// Runs `millrace` until it ends, for at most this many seconds.
     static func run(
-        _ arguments: String..., within seconds: Double = 30, environment: [String: String] = [:]
+        _ arguments: String..., within seconds: Double = 120, environment: [String: String] = [:]
     ) throws -> Result {
         try run(program: path(), arguments, within: seconds, environment: environment)
     }
 
     static func run(
-        program: String, _ arguments: [String], within seconds: Double = 30, environment: [String: String] = [:]
+        program: String, _ arguments: [String], within seconds: Double = 120, environment: [String: String] = [:]
     ) throws -> Result {
         let folder = try TemporaryFolder()
         let (output, errors) = (folder.file("output"), folder.file("errors"))

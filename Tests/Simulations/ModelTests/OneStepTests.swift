@@ -82,10 +82,10 @@ struct OneStepTests {
         #expect(winners.count == 15 && Set(page.keys.map { String(decoding: $0.key, as: UTF8.self) }) == winners)
     }
 
-    /// The queue's size is no multiple of three, so it fills between two permits of a call.
-    @Test(.slow) func aCallThatMeetsAFullQueueCountsWholeOrNotAtAll() throws {
+    /// A call takes one place in the queue, whatever its permits.
+    @Test(.long) func aCallThatMeetsAFullQueueCountsWholeOrNotAtAll() throws {
         let run = run(Model.Rule("r", quotas: monthly(10)))
-        let (last, directory) = (AccountBatcher.maximumQueued / 3, run.cluster.nodes[0].process!.directory!)
+        let (last, directory) = (AccountBatcher.maximumQueued, run.cluster.nodes[0].process!.directory!)
         func call(_ number: Int) -> Model.Call {
             .once(id: "\(number)", .acquire((0..<3).map { Model.Permit("r", "\(number).\($0)") }))
         }

@@ -1,4 +1,5 @@
 internal import Dispatch
+internal import Foundation
 internal import Glibc
 internal import Synchronization
 public import Testing
@@ -12,13 +13,18 @@ public import Testing
 public struct InRealTime: TestTrait, SuiteTrait, TestScoping {
     public var isRecursive: Bool { true }
 
-    /// Ends when this process is nearly idle for the first time.
+    /// Ends when no other thread of this process has wanted the processor for a moment. The processor time would not
+    /// tell: on a busy machine, threads that compute get little of it.
     private static let computing = Task(executorPreference: OwnThread()) {
-        var before: clock_t
-        repeat {
-            before = clock()
-            usleep(200_000)
-        } while clock() - before > 40_000
+        var idleLooks: Int = 0
+        while idleLooks < 10 {
+            usleep(20_000)
+            let threads: [String] = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/task")) ?? []
+            let running: Int = threads.count {
+                (try? String(contentsOfFile: "/proc/self/task/\($0)/stat", encoding: .utf8))?.contains(") R ") == true
+            }
+            idleLooks = running > 1 ? 0 : idleLooks + 1
+        }
     }
 
     /// A function waits for the other tests before its time limit begins. Each of its cases then gets a thread.
@@ -27,10 +33,12 @@ public struct InRealTime: TestTrait, SuiteTrait, TestScoping {
     public func provideScope(
         for test: Test, testCase: Test.Case?, performing function: @concurrent @Sendable () async throws -> Void
     ) async throws {
-        await Self.computing.value
-        guard testCase != nil else { return try await function() }
-        await Turnstile.tests.enter()
-        defer { Turnstile.tests.leave() }
+        guard testCase != nil else {
+            await Self.computing.value
+            await Turnstile.tests.enter()
+            defer { Turnstile.tests.leave() }
+            return try await function()
+        }
         let alarm: DispatchWorkItem? = Self.alarm(for: test)
         defer { alarm?.cancel() }
         try await withoutActuallyEscaping(function) { function in
