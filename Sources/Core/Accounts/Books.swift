@@ -27,10 +27,10 @@ struct Books: Sendable {
     // MARK: Loading
 
     /// A key of the rule with this hash, or of none. It has the counters of the rule's periods, and `counters`.
-    func load(_ id: BucketID, rule: UInt64?, counters: [BucketID] = [], at time: ClusterClock? = nil) -> Account {
+    func load(_ id: BucketID, rule: UInt64?, counters: [BucketID] = [], at clock: ClusterClock? = nil) -> Account {
         var setting = Account.Setting()
-        // `??` would capture the books in a closure, and the compiler would copy them for that.
-        let clock: ClusterClock = if let time { time } else { now.clock }
+        // As an argument, this expression would make the compiler copy the whole store.
+        let clock: ClusterClock = clock ?? now.clock
         if let rule {
             (setting.rule, setting.policy, setting.home) = (rule, rules.policies[rule], rules.homes[rule])
             (setting.override, setting.outlivesErasure) = (rules.overrides[id], holds.outlivesErasure(of: id))
@@ -54,6 +54,8 @@ struct Books: Sendable {
     }
 
     /// The accounts of a call, each once. `places` has the index of each key's account.
+    ///
+    /// Make the list before the call. The compiler would copy all the books to evaluate such an argument.
     func load(_ keys: [(id: BucketID, rule: UInt64?, counters: [BucketID])]) -> (accounts: [Account], places: [Int]) {
         var accounts: [Account] = []
         accounts.reserveCapacity(keys.count)

@@ -18,8 +18,8 @@ struct CallStep {
 
     func apply(_ call: LoggedCall, _ books: inout Books, _ calls: inout CallMemory) -> Result {
         let (requests, reserved): ([AccountRequest], Reserved?) = (call.permits, call.reservation)
-        var (accounts, keys) = books.load(
-            requests.map { ($0.account, $0.limits.rule, $0.limits.counters(of: $0.account)) })
+        let wanted = requests.map { ($0.account, $0.limits.rule, $0.limits.counters(of: $0.account)) }
+        var (accounts, keys) = books.load(wanted)
         for i in keys.indices where requests[i].purpose == .giveBack { books.protectHolds(of: &accounts[keys[i]]) }
         let isBilled: Bool =
             requests.indices.contains { requests[$0].purpose == .charge }

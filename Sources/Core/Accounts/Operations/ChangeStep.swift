@@ -93,7 +93,8 @@ struct ChangeStep {
         -> [KeyChanges.Record]
     {
         let other: [Period] = item.action.resetsRate ? books.rules.otherPeriods(of: rule, policy) : []
-        var account: Account = books.load(id, rule: rule, counters: other.map { CounterTerms.id(of: $0, in: id) })
+        let counters: [BucketID] = other.map { CounterTerms.id(of: $0, in: id) }
+        var account: Account = books.load(id, rule: rule, counters: counters)
         var cause = Journal.Cause(item.action.kindOfLine, note: request.note)
         cause.by = author
         switch item.action {

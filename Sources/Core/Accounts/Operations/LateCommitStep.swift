@@ -14,8 +14,8 @@ struct LateCommitStep {
         let (reserved, billed): (Reserved, ActualCosts) = (expired.reserved, expired.reserved.billedAtExpiry)
         let parts: [Reserved.Part] = reserved.parts
         guard actual.fits(permits: parts.count) else { return .notEnded(.wrongLength(permits: parts.count)) }
-        var (accounts, keys) = books.load(
-            parts.map { ($0.account, $0.limits?.rule, $0.limits?.counters(of: $0.account) ?? []) })
+        let wanted = parts.map { ($0.account, $0.limits?.rule, $0.limits?.counters(of: $0.account) ?? []) }
+        var (accounts, keys) = books.load(wanted)
         var results: [EndedReservation.Result] = EndedReservation.Result.all(of: reserved, actual: actual)
         var charged: [Amount] = accounts.map { _ in .zero }
         for (i, part) in parts.enumerated() where !part.isErased {

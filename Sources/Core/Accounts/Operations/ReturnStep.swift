@@ -129,8 +129,8 @@ enum ReturnStep {
     )
         -> [EndedReservation.Result]
     {
-        var (accounts, keys) = books.load(
-            reserved.parts.map { ($0.account, $0.limits?.rule, $0.counters.compactMap(\.self)) })
+        let wanted = reserved.parts.map { ($0.account, $0.limits?.rule, $0.counters.compactMap(\.self)) }
+        var (accounts, keys) = books.load(wanted)
         for i in accounts.indices where accounts[i].terms != nil || accounts[i].splits != nil {
             accounts[i].holds = books.holds.held(in: accounts[i])
         }
