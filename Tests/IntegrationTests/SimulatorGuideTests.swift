@@ -24,6 +24,14 @@ extension SystemTests {
             #expect(outputs.count == 3 && hashes.count == 2 && Set(hashes).count == 1, "\(outputs)")
         }
 
+        @Test("The README's command tells the story that it shows, apart from its numbers")
+        func readme() throws {
+            let page = try Repository.text(of: "README.md").replacing("$ .ci/swift run simulate", with: "$ simulate")
+            let shown = try #require(page.firstMatch(of: #/(?s)\$ simulate .*?…\n(.*?)```/#)).1
+            let told = try #require(try run(page, in: TemporaryFolder()).first)
+            #expect(told.replacing(#/\d+/#, with: "0").contains(shown.replacing(#/\d+/#, with: "0")), "\(told)")
+        }
+
         @Test("The sample workload ends with the table that the guide shows, apart from its numbers")
         func workload() throws {
             let (page, folder) = (try Repository.text(of: "docs/guides/trying-limits.md"), try TemporaryFolder())
