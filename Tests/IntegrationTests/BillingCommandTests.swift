@@ -28,7 +28,8 @@ extension SystemTests {
                     $0.split(separator: ",", omittingEmptySubsequences: false)
                 }
                 #expect(rows.count == 5_101 && rows.filter { $0[0] != "k" + $0[5] }.map { $0[0] } == ["'=1+1"])
-                #expect(try run("key", "load", "api", cluster.folder.write("again.csv", export)).code == 0)
+                let again = try run("key", "load", "api", cluster.folder.write("again.csv", export))
+                #expect(again.code == 0, "\(again)")
                 #expect(try run("usage", "api").output == export)
 
                 let grants: [String] = try (0..<2).map { _ in

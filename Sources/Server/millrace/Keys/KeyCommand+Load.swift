@@ -38,7 +38,7 @@ extension KeyCommand {
 
                 The whole file is checked first, and a mistake is reported with its line. Repeated rows are not added \
                 up. Load 'used' and 'credits' before the keys' requests begin. An open window keeps its end despite \
-                a new startDay or timeZone, and the command warns of that. It sends up to 10,000 changes at a time. \
+                a new startDay or timeZone, and the command warns of that. It sends up to 1,000 changes at a time. \
                 If it fails on the way, load the file again, with the --id that it prints, if any. Loading a file \
                 twice does no harm, except with --new-window, or with a duration or windowEnd in 'until'.
 

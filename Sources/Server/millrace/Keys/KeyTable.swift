@@ -103,8 +103,9 @@ struct KeyTable {
 
     /// The maximum length of a file, in bytes.
     static let maximumBytes: Int = 512 << 20
-    /// The maximum number of changes in one request. All other changes of the cluster wait while it is applied.
-    static let batchSize: Int = KeyRequest.maximumItems / 2
+    /// The maximum number of changes in one request. Calls wait while it is applied, and a busy node must apply it
+    /// within the five seconds after which a change counts as lost.
+    static let batchSize: Int = 1_000
 
     init(
         _ text: String, keyColumn: String? = nil, planColumn: String? = nil, untilColumn: String? = nil,
