@@ -12,9 +12,11 @@ struct ResultTable {
 
     private struct Line {
         let labels: [String]
+        /// The labels of the line by whose speed this one's is divided.
+        let reference: [String]
         var rounds: [Round] = []
-        /// The speed of each round, divided by that of its reference in the same round.
-        var ratios: [Double] = []
+
+        var speed: Double { median(rounds.map { $0.perSecond }) }
     }
 
     /// The headings of the columns that name a load.
@@ -24,17 +26,16 @@ struct ResultTable {
     init(headings: [String]) { self.headings = headings }
 
     /// Adds rounds to the line with these labels. So a reference that was measured beside several loads has one figure.
-    mutating func add(_ rounds: [Round], as labels: [String], beside reference: [Round]) {
+    mutating func add(_ rounds: [Round], as labels: [String], beside reference: [String]) {
         let place: Int = lines.firstIndex { $0.labels == labels } ?? lines.count
-        if place == lines.count { lines.append(Line(labels: labels)) }
+        if place == lines.count { lines.append(Line(labels: labels, reference: reference)) }
         lines[place].rounds += rounds
-        lines[place].ratios += zip(rounds, reference).map { $0.perSecond / $1.perSecond }
     }
 
     var text: String {
         let head: [String] = headings + ["calls a second", "ratio", "median, ms", "p99, ms", "processor, µs"]
         var rows: [String] = [ResultTable.row(head), String(repeating: "|---", count: head.count) + "|"]
-        for line in lines { rows.append(ResultTable.row(line.labels + ResultTable.figures(of: line))) }
+        for line in lines { rows.append(ResultTable.row(line.labels + figures(of: line))) }
         return rows.joined(separator: "\n")
     }
 
@@ -43,13 +44,13 @@ struct ResultTable {
 
     private static func row(_ cells: [String]) -> String { "| \(cells.joined(separator: " | ")) |" }
 
-    private static func figures(of line: Line) -> [String] {
-        let speed: Double = median(line.rounds.map { $0.perSecond })
+    private func figures(of line: Line) -> [String] {
         let usual: Double = median(line.rounds.map { $0.latency.median })
         let slow: Double = median(line.rounds.map { $0.latency.p99 })
         let processorTime: Double = median(line.rounds.compactMap { $0.processorTime })
-        let ratio: String = line.ratios.isEmpty ? "" : String(format: "%.2f", median(line.ratios))
-        return [rounded(speed), ratio, rounded(usual), rounded(slow), rounded(processorTime)]
+        let reference: Line? = lines.first { $0.labels == line.reference }
+        let ratio: String = reference.map { String(format: "%.2f", line.speed / $0.speed) } ?? ""
+        return [ResultTable.rounded(line.speed), ratio] + [usual, slow, processorTime].map(ResultTable.rounded)
     }
 
     /// A figure as the manual writes it: 0.72, 4.1, 38 or 15,700. It is empty for NaN.

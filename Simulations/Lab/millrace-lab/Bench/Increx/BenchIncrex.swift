@@ -12,7 +12,7 @@ extension Bench {
             discussion: """
                 Each load gets three new nodes as processes, and a new Redis with two replicas and append-only files. \
                 Three redis-benchmark processes with 16 connections each drive them in turn, and three more callers \
-                measure the latency, up to a pipeline's last reply. The ratio is to Redis's speed in the same round. \
+                measure the latency, up to a pipeline's last reply. The ratio is to Redis's speed with the same load. \
                 The processor time is that of all three servers for one request.
                 """)
 
@@ -99,13 +99,13 @@ extension Bench {
                     for row in rows where depth == 1 || row.hasPipelines {
                         for nodes in driven {
                             let measured: [Contender] = try await race(row, nodes, depth: depth, redis: folder)
-                            for contender in measured {
-                                let labels: [String] = [contender.load, "\(depth)", contender.name]
+                            let labels: [[String]] = measured.map { [$0.load, "\(depth)", $0.name] }
+                            for (place, contender) in measured.enumerated() {
                                 let line: String = "\(row.title), \(depth) deep, \(contender.name)"
                                 say("  \(line): \(Bench.Increx.outcome(of: contender))")
                                 if let fault = allocationFault(of: contender) { faults.append("\(line): \(fault)") }
                                 guard contender.failure == nil else { continue }
-                                table.add(contender.rounds, as: labels, beside: measured[0].rounds)
+                                table.add(contender.rounds, as: labels[place], beside: labels[0])
                             }
                         }
                     }

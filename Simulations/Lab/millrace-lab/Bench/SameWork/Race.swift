@@ -67,7 +67,7 @@ struct Race {
         }
         for row in CallingWay.allCases {
             for lane in best where lane.row == row {
-                table.add(lane.figures, as: lane.labels, beside: lanes[0].figures)
+                table.add(lane.figures, as: lane.labels, beside: lanes[0].labels)
             }
         }
     }
