@@ -28,6 +28,14 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     ] + (Context.environment["MILLRACE_STRICT"] == nil ? [] : [.treatAllWarnings(as: .error)])
 
+/// The tests spend most of their time in the code that decides. With MILLRACE_OPTIMISED_CORE, a debug build optimises
+/// that code and keeps all its checks. That pays for a whole run of CI, and not for a first look or while you edit.
+func optimisation(of path: String) -> [SwiftSetting] {
+    let decides: Bool = path.hasPrefix("Sources/Core/") || path.hasPrefix("Sources/Cluster/")
+    guard decides, Context.environment["MILLRACE_OPTIMISED_CORE"] != nil else { return [] }
+    return [.unsafeFlags(["-O", "-assert-config", "Debug"], .when(configuration: .debug))]
+}
+
 typealias Dependency = Target.Dependency
 
 /// A product of another package. An application that disables all of `traits` does not need it.
@@ -78,7 +86,9 @@ func name(of path: String) -> String {
 }
 
 func library(_ path: String, _ dependencies: Dependency..., exclude: [String] = []) -> Target {
-    .target(name: name(of: path), dependencies: dependencies, path: path, exclude: exclude, swiftSettings: settings)
+    .target(
+        name: name(of: path), dependencies: dependencies, path: path, exclude: exclude,
+        swiftSettings: settings + optimisation(of: path))
 }
 
 func program(_ path: String, _ dependencies: Dependency..., exclude: [String] = []) -> Target {
@@ -96,7 +106,9 @@ let sources: [Target] = [
     // The standard library has no function for a prefetch.
     .target(
         name: "MillraceBasics", path: "Sources/Core/Basics",
-        swiftSettings: settings + [.enableExperimentalFeature("BuiltinModule")]),
+        swiftSettings: settings + optimisation(of: "Sources/Core/Basics") + [
+            .enableExperimentalFeature("BuiltinModule")
+        ]),
     library("Sources/Core/LimiterCore", "MillraceBasics"),
     library("Sources/Core/Operations", "MillraceLimiterCore"),
     // The judge works on values, so it must not depend on the tables.
