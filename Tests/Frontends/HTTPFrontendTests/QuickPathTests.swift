@@ -226,17 +226,31 @@ import Testing
     @Test func idleConnectionsAreClosed() async throws {
         try await Bench.run(.init(port: 0, idleSeconds: 1)) { bench in
             bench.handler.hold()
-            try await Client.connect(port: bench.port) { busy in
-                try await busy.send(Array(Self.plain.utf8))
-                while bench.handler.submitted.isEmpty { try await Task.sleep(nanoseconds: 1_000_000) }
-                for beginning in ["", String(Self.plain.dropLast(5)), Self.healthz, "GET /heal"] {
-                    try await Client.connect(port: bench.port) { idle in
-                        try await idle.send(Array(beginning.utf8))
-                        await #expect(throws: (any Error).self) { while true { _ = try await idle.answer() } }
+            // On a busy machine, the first connection can be closed as idle before its request is sent.
+            var hasArrived: Bool = false
+            while !hasArrived {
+                hasArrived = try await Client.connect(port: bench.port) { busy in
+                    try? await busy.send(Array(Self.plain.utf8))
+                    for _ in 0..<1_000 where bench.handler.submitted.isEmpty {
+                        try await Task.sleep(for: .milliseconds(10))
                     }
+                    guard !bench.handler.submitted.isEmpty else { return false }
+                    try await expectIdleConnectionsToClose(at: bench.port)
+                    bench.handler.release()
+                    #expect(try await busy.answer().status == 200, "it has waited for an answer all the time")
+                    return true
                 }
-                bench.handler.release()
-                #expect(try await busy.answer().status == 200, "it has waited for an answer all the time")
+            }
+        }
+    }
+
+    private func expectIdleConnectionsToClose(at port: Int) async throws {
+        for beginning in ["", String(Self.plain.dropLast(5)), Self.healthz, "GET /heal"] {
+            try await Client.connect(port: port) { idle in
+                _ = await #expect(throws: (any Error).self) {
+                    try await idle.send(Array(beginning.utf8))
+                    while true { _ = try await idle.answer() }
+                }
             }
         }
     }
