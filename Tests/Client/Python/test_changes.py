@@ -86,7 +86,10 @@ def test_a_year_begins_on_the_keys_own_date(limiter, key):
 
 
 @system
-def test_a_keys_state_has_its_last_refusals_until_it_is_erased(limiter, key):
+def test_a_keys_state_has_its_last_refusals_until_it_is_erased(connect, cluster, key):
+    # Refusals at different nodes are ordered only as exactly as their messages are prompt.
+    limiter = connect(cluster.addresses[:1])
+
     def refusals(rule):
         return [(one.refused_by, one.per, one.cost) for one in limiter.key_state(rule, key).recent_refusals]
 

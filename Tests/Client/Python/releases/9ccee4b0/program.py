@@ -94,7 +94,9 @@ def sell_overage(limiter: Client) -> None:
     assert limiter.acquire_all([Permit("teams", "acme", 150), Permit("members", KEY, 150)])
     refusal = limiter.acquire_all([Permit("teams", "acme", 500), Permit("members", KEY, 500)])
     assert (refusal.allowed, refusal.permit, refusal.rule, refusal.per) == (False, 1, "members", "month")
-    recent: Refusal = limiter.key_state("members", KEY).recent_refusals[0]
+    # A slow node's refusals are left out of an answer.
+    states = (limiter.key_state("members", KEY) for _ in range(100))
+    recent: Refusal = next(state.recent_refusals[0] for state in states if state.recent_refusals)
     assert (recent.at.year, recent.refused_by, recent.per, recent.cost) == (2027, "quota", "month", 500)
 
     upgrade: list[Change] = [
