@@ -91,9 +91,14 @@ extension SystemTests {
                     #expect(try ask("api", cost: 2 + i, at: node) == 429 && ask("guard", cost: 1, at: node) == 429)
                     Thread.sleep(forTimeInterval: 0.5)
                 }
-                #expect(try refusals("api") == ["quota year 4", "quota year 3", "quota year 2"])
-                #expect(try refusals("guard") == Array(repeating: "rate - 1", count: 3))
-                #expect(try desk.run("key show api ann").contains("4 tokens, by its quota per year"))
+                // An answer leaves out a node that takes over 0.3 s.
+                let newestFirst: [String] = ["quota year 4", "quota year 3", "quota year 2"]
+                #expect(try eventually(within: 30) { try refusals("api") == newestFirst })
+                #expect(try eventually(within: 30) { try refusals("guard") == Array(repeating: "rate - 1", count: 3) })
+                #expect(
+                    try eventually(within: 30) {
+                        try desk.run("key show api ann").contains("4 tokens, by its quota per year")
+                    })
                 try desk.run("key delete api ann --also guard:ann")
                 #expect(try eventually(within: 10) { try refusals("api") + refusals("guard") == [] })
             }
