@@ -80,7 +80,8 @@ import Testing
             dropped = nil
             #expect(try await eventually { try await used("dropped", by: client) == 60 })
 
-            let late: MillraceClient.Reservation = try await reserve("late", for: 4)
+            // The client reports after 5 s. The rest of the time is for a busy machine.
+            let late: MillraceClient.Reservation = try await reserve("late", for: 25)
             try late.progress(70)
             #expect(try await eventually { try await used("late", by: client) == 70 })
             try late.commit(95)

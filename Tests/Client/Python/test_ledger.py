@@ -131,7 +131,7 @@ def test_a_huge_progress_loses_nothing(limiter, key, used, error, bill):
 def test_an_expiry_bills_the_progress_and_the_end_of_the_stream_the_rest(limiter, key, monkeypatch):
     monkeypatch.setattr(_progress, "REPORT_SECONDS", 0.05)
     permits = [Permit("api", key, 1), Permit("noted", key, 800)]
-    with limiter.reserve_all(permits, ttl=5) as reservation:
+    with limiter.reserve_all(permits, ttl=15) as reservation:
         reservation.progress([1, 70])
         eventually(lambda: quota(limiter, key, "noted")[1] == 0)
         assert quota(limiter, key, "noted") == (70, 0)

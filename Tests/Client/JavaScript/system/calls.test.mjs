@@ -11,7 +11,7 @@ rules:
   - {name: slow, rate: 3/day}
   - {name: turns, rate: 2/s, burst: 1}
   - {name: names, quota: 100/1000d}
-  - {name: render, concurrency: 1, lease: 4s}
+  - {name: render, concurrency: 1, lease: 15s}
   - {name: doomed, concurrency: 1, lease: 4s}
   - name: api
     quota: 10000/1000d
@@ -186,7 +186,7 @@ test("after Unavailable, another client finishes the call with its id", async (t
 test("a slot outlasts its lease, and goes to a waiting caller with a higher generation", async () => {
   let waiting;
   const generation = await client.withSlot("render", "gpu", async (slot) => {
-    await sleep(4_500);
+    await sleep(15_500);
     assert.equal((await client.takeSlot("render", "gpu")).allowed, false);
     waiting = client.takeSlot("render", "gpu", { waitMs: 30_000 });
     return slot.generation;

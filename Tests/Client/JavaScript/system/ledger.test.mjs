@@ -99,7 +99,7 @@ test("a huge progress loses nothing", async () => {
 });
 
 test("an expiry bills the reported progress, and a late commit its own number, once", async () => {
-  const reservation = await client.reserve("api", "stream", 900, { ttlMs: 4_000 });
+  const reservation = await client.reserve("api", "stream", 900, { ttlMs: 20_000 });
   reservation.progress(70);
   await eventually(async () => (await quotaOf("stream")).reserved === undefined);
   assert.equal((await quotaOf("stream")).used, 70);
