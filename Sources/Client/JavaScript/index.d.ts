@@ -674,8 +674,14 @@ export class Unavailable extends MillraceError {
   readonly idempotencyKey: string | undefined;
 }
 
-/** The nodes answer, but this client has more calls than it can send in time. The call was not sent. */
+/**
+ * There are more calls than the cluster answers, so do not let the work pass as you might in an outage. Unless it is a
+ * `ClusterOverloaded`, the call got no place in this client in time, and was not sent.
+ */
 export class Overloaded extends Unavailable {}
+
+/** The nodes refuse calls of this rule, since they get more than they can decide. Such a refusal counts nothing. */
+export class ClusterOverloaded extends Overloaded {}
 
 /** The cluster has no room to record the call, and so has not counted it. An operator must make room. */
 export class ClusterFull extends Unavailable {

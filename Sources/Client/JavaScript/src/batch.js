@@ -1,6 +1,7 @@
 // The form of `POST /v1/batch`.
 /** @import { Invocation, Reply } from "./requests.js" */
-import { isFull, problemIn } from "./verdicts.js";
+import { flooding, subjectOf } from "./overload.js";
+import { isFull, isOverload, problemIn } from "./verdicts.js";
 
 const VERBS = new Map(["acquire", "reserve", "charge", "undo"].map((verb) => [`/v1/${verb}`, `{"do":"${verb}"`]));
 const OF_A_RESERVATION = /^\/v1\/reserve\/([^/]+)\/(commit|cancel|progress)$/;
@@ -30,9 +31,14 @@ export const batchOf = (entries, released) =>
 
 /**
  * A reply for each call. There is none if nothing has counted, and each call needs a request of its own.
- * @type {(status: number, body: any, count: number) => Reply[]}
+ * @type {(status: number, body: any, calls: Invocation[]) => Reply[]}
  */
-export function repliesIn(status, { answers, detail }, count) {
+export function repliesIn(status, body, calls) {
+  if (isOverload(body)) {
+    const [blamed, headers] = [flooding(calls), new Fields()];
+    return calls.map((call) => ({ status, headers, body, isCollateral: !blamed.has(subjectOf(call)) }));
+  }
+  const [{ answers, detail }, count] = [body, calls.length];
   if (status === 200 && Array.isArray(answers) && answers.length === count && answers.every(hasStatus)) {
     return answers.map(({ status, headers, ...body }) => ({ status, headers: new Fields(headers), body }));
   }
@@ -42,7 +48,7 @@ export function repliesIn(status, { answers, detail }, count) {
 }
 
 /** @type {(reply: Reply) => boolean} */
-export const isFailure = ({ status, body }) => status >= 500 && !isFull(problemIn(body));
+export const isFailure = ({ status, body }) => status >= 500 && !isFull(problemIn(body)) && !isOverload(body);
 
 /** @type {(answer: any) => boolean} */
 const hasStatus = (answer) => typeof answer?.status === "number";

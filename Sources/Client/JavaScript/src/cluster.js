@@ -5,22 +5,25 @@
 import { Backlog } from "./backlog.js";
 import { batchOf, entryOf } from "./batch.js";
 import { checkCount, checkNoOthers, checkTimeout } from "./encoding.js";
-import { InvalidCall, Overloaded, Unavailable } from "./errors.js";
+import { ClusterOverloaded, InvalidCall, Overloaded, Unavailable } from "./errors.js";
 import { Joiner } from "./joiner.js";
 import { Health, Nodes } from "./nodes.js";
 import { Outage } from "./outage.js";
+import { Shed, Throttle, TRIAL_MS } from "./overload.js";
 import { Places } from "./places.js";
 import { Releases } from "./releases.js";
 import { patienceMs, prepare, requestTo, sendAlone } from "./requests.js";
 import { pause } from "./signals.js";
 import { SlowRefusals } from "./slow-refusals.js";
 import { Transport } from "./transport.js";
-import { hasVerdict, problemIn, unlessFull } from "./verdicts.js";
+import { hasVerdict, isOverload, parseObject, problemIn, unlessFull } from "./verdicts.js";
 
 const TIMEOUT_MS = 10_000;
 /** How many timeouts a call may wait for a place, if nobody has asked for haste and the nodes keep deciding. */
 const PATIENT_WAITS = 12;
 const FIRST_PAUSE_MS = 50;
+/** Jitter takes up to half of it away. So the throttle never holds back the repeat of a rule's only call. */
+const FIRST_BACK_OFF_MS = 2 * TRIAL_MS;
 const LONGEST_PAUSE_MS = 1_000;
 /** Nodes let no call wait longer than this. */
 const HOUR_MS = 3_600_000;
@@ -65,6 +68,7 @@ const PROMPT_MS = 250;
  * @property {Instant} sentAt When the attempt began that got this answer.
  * @property {boolean} isPrompt It came before a proxy would have repeated the request.
  * @property {boolean} isOnlyCopy It is the prompt answer to the first attempt, so no other copy of the call can arrive.
+ * @property {boolean} [isCollateral] The node has refused the whole batch for overload, and other calls are to blame.
  *
  * @typedef {{ steady: number, wall: number }} Instant
  */
@@ -91,6 +95,7 @@ export class Cluster {
    */
   #delaying = new Map();
   #outage = new Outage({ look: (permit) => this.#look(permit), readiness: (node) => this.#readiness(node?.url) });
+  #throttle = new Throttle();
   #timeoutMs;
   #attemptTimeoutMs;
   /** Processes that make only one call do not all ask the same node. */
@@ -124,28 +129,92 @@ export class Cluster {
     const { signal, timeoutMs = this.#timeoutMs ?? call.defaultTimeoutMs ?? TIMEOUT_MS } = call;
     checkTimeout("timeoutMs", timeoutMs);
     signal?.throwIfAborted();
+    try {
+      return await this.#route(call, timeoutMs);
+    } catch (error) {
+      if (error instanceof Shed) return this.#backOff(call, timeoutMs, error);
+      throw error;
+    }
+  }
+
+  /**
+   * Repeats a call with growing pauses. In these it has no place among the calls in flight, which others need.
+   * @type {(call: Invocation, timeoutMs: number, shed: Shed) => Promise<Answer>}
+   */
+  async #backOff(call, timeoutMs, { began, wasSent }) {
+    const strain = call.failFast ? undefined : this.#throttle.strainOf(call);
+    let isRested = false;
+    if (strain && !strain.places.takeIfFree()) {
+      const isPatient = this.#isPatient(call);
+      const waitsAgain = () =>
+        isPatient &&
+        performance.now() - strain.decidedAt < timeoutMs &&
+        performance.now() - began < PATIENT_WAITS * timeoutMs;
+      const leftMs = Math.max(FIRST_PAUSE_MS, this.#lastStart(call, timeoutMs, began) - performance.now());
+      if (!(await strain.places.wait(call.lane === "first", leftMs, waitsAgain, call.signal))) throw overloaded(call);
+      if (isPatient) began = performance.now();
+      isRested = !wasSent;
+    }
+    try {
+      for (let ms = FIRST_BACK_OFF_MS; wasSent || !call.failFast; ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
+        const pauseMs = isRested ? 0 : jittered(ms);
+        if (performance.now() + pauseMs > this.#lastStart(call, timeoutMs, began)) break;
+        if (!isRested) await pause(pauseMs, call.signal, call.background);
+        try {
+          return await this.#route(call, timeoutMs, began);
+        } catch (error) {
+          if (!(error instanceof Shed)) throw error;
+          [wasSent, isRested] = [error.wasSent, false];
+        }
+      }
+    } finally {
+      strain?.places.giveBack();
+    }
+    throw overloaded(call);
+  }
+
+  /**
+   * A later attempt would be cut short. Its node would seem silent, and the call would need an undo.
+   * @type {(call: Call, timeoutMs: number, began: number) => number}
+   */
+  #lastStart(call, timeoutMs, began) {
+    return began + Math.min(call.waitMs ?? 0, HOUR_MS) + timeoutMs - Math.min(this.#attemptTimeoutMs, timeoutMs / 3);
+  }
+
+  /** @type {(call: Invocation) => boolean} */
+  #isPatient(call) {
+    return !call.failFast && (call.timeoutMs ?? this.#timeoutMs) === undefined;
+  }
+
+  /**
+   * Gets the call a place, and repeats it. The timeout of a call that has backed off runs `since` that time.
+   * @type {(call: Invocation, timeoutMs: number, since?: number) => Promise<Answer>}
+   */
+  async #route(call, timeoutMs, since) {
     this.#failIfAway(call);
     // A call that waits at the node would hold its place for all that time.
-    if (checkCount("waitMs", call.waitMs ?? 0) > 0 || call.lane === "free") return this.#repeatAlone(call, timeoutMs);
+    if (checkCount("waitMs", call.waitMs ?? 0) > 0 || call.lane === "free")
+      return this.#repeatAlone(call, timeoutMs, since);
 
     let answer;
     const entry = this.#isDelayed(call) ? undefined : entryOf(call);
     if (entry !== undefined) {
-      if (!this.#joinedPlaces.takeIfFree()) await this.#awaitPlace(this.#joinedPlaces, call, timeoutMs);
+      if (!this.#joinedPlaces.takeIfFree()) await this.#awaitPlace(this.#joinedPlaces, call, timeoutMs, since);
       try {
         // The call keeps its place through its repeats, so that they add no load.
-        answer = await this.#repeat(call, timeoutMs, entry);
+        answer = await this.#repeat(call, timeoutMs, since, entry);
       } finally {
         this.#joinedPlaces.giveBack();
       }
       if (answer?.problem === "needs-wait") answer = this.#noteDelay(call, answer, timeoutMs);
     }
     if (answer === undefined) {
-      if (!this.#places.takeIfFree()) await this.#awaitPlace(this.#places, call, timeoutMs);
-      answer = await this.#repeatAlone(call, timeoutMs).finally(() => this.#places.giveBack());
+      if (!this.#places.takeIfFree()) await this.#awaitPlace(this.#places, call, timeoutMs, since);
+      answer = await this.#repeatAlone(call, timeoutMs, since).finally(() => this.#places.giveBack());
     }
     if (answer.problem !== "needs-wait") return answer;
-    return this.#repeatAlone({ ...call, waitMs: answer.body.delayMs }, timeoutMs);
+    call.waitMs = answer.body.delayMs;
+    return this.#repeatAlone(call, timeoutMs, since);
   }
 
   /**
@@ -174,12 +243,16 @@ export class Cluster {
     };
     const outcome = (await this.#attempt({ ...attempt }, entryOf(call))) ?? (await this.#attempt(attempt));
     if (typeof outcome !== "object") throw new Unavailable(String(outcome));
-    return unlessFull(outcome, call);
+    if (outcome.problem !== "overloaded") return unlessFull(outcome, call);
+    if (call.goesSmall || !outcome.isCollateral) throw overloaded(call);
+    call.goesSmall = true;
+    return this.#askOnce(call);
   }
 
-  /** @type {(places: Places, call: Invocation, timeoutMs: number) => Promise<void>} */
-  async #awaitPlace(places, call, timeoutMs) {
-    const isPatient = !call.failFast && (call.timeoutMs ?? this.#timeoutMs) === undefined;
+  /** @type {(places: Places, call: Invocation, timeoutMs: number, since?: number) => Promise<void>} */
+  async #awaitPlace(places, call, timeoutMs, since) {
+    const began = performance.now();
+    const isPatient = since === undefined && this.#isPatient(call);
     let { verdicts } = this.#outage;
     let waits = 0;
     const waitsAgain = () => {
@@ -187,28 +260,35 @@ export class Cluster {
       verdicts = this.#outage.verdicts;
       return true;
     };
-    if (await places.wait(call.lane === "first", timeoutMs, waitsAgain, call.signal)) return;
+    const leftMs = since === undefined ? timeoutMs : Math.max(1, this.#lastStart(call, timeoutMs, since) - began);
+    if (await places.wait(call.lane === "first", leftMs, waitsAgain, call.signal)) return;
+    if (since !== undefined) throw overloaded(call);
     this.#failIfAway(call);
     const problem = `the call was not sent: others took all places for ${Math.round(waits * timeoutMs)} ms`;
-    if (!this.#nodes.hasReady) throw this.#unavailable(call, verdicts, `${problem}, and no node is ready`);
+    if (!this.#nodes.hasReady) throw this.#unavailable(call, verdicts, began, `${problem}, and no node is ready`);
     const remedy = "make fewer calls at once, or raise 'timeoutMs' or 'maxInFlight'";
     throw new Overloaded(`${problem}; ${remedy}`, call.idempotencyKey);
   }
 
-  /** @type {(call: Invocation, timeoutMs: number) => Promise<Answer>} */
-  #repeatAlone(call, timeoutMs) {
-    return /** @type {Promise<Answer>} */ (this.#repeat(call, timeoutMs));
+  /** @type {(call: Invocation, timeoutMs: number, since?: number) => Promise<Answer>} */
+  #repeatAlone(call, timeoutMs, since) {
+    return /** @type {Promise<Answer>} */ (this.#repeat(call, timeoutMs, since));
   }
 
   /**
    * With an `entry`, the attempts are joined with others, and there is no answer if the call must go alone.
-   * @type {(call: Invocation, timeoutMs: number, entry?: string) => Promise<Answer | undefined>}
+   * @type {(call: Invocation, timeoutMs: number, since?: number, entry?: string) => Promise<Answer | undefined>}
    */
-  async #repeat(call, timeoutMs, entry) {
+  async #repeat(call, timeoutMs, since, entry) {
     const { signal } = call;
     const { verdicts } = this.#outage;
     let now = performance.now();
-    const waitEnd = now + Math.min(call.waitMs ?? 0, HOUR_MS);
+    const began = since ?? now;
+    if (!this.#throttle.admits(call, now)) {
+      call.hasMetOverload = true;
+      throw new Shed(began, false);
+    }
+    const waitEnd = began + Math.min(call.waitMs ?? 0, HOUR_MS);
     const deadline = waitEnd + timeoutMs;
     // A silent node must leave time for the others.
     const attemptTimeoutMs = Math.min(call.large ? HOUR_MS : this.#attemptTimeoutMs, timeoutMs / 3);
@@ -229,22 +309,38 @@ export class Cluster {
         sentAt: undefined,
       };
       const outcome = await this.#attempt(attempt, entry);
+      if (typeof outcome === "object" && outcome.problem === "overloaded") {
+        if (call.goesSmall || !outcome.isCollateral) {
+          this.#throttle.noteRefusal(call, performance.now());
+          throw new Shed(began, true);
+        }
+        call.goesSmall = true;
+        failures[outcome.node.url.host] = "it is overloaded";
+        await pause(jittered(FIRST_PAUSE_MS), signal, call.background);
+        continue;
+      }
       if (typeof outcome !== "string") return outcome && unlessFull(outcome, call);
       failures[String(attempt.node?.url.host)] = outcome;
       // Each node gets one attempt at once. After that, the pauses grow.
       const repeats = count + 1 - (call.node ? 1 : this.#nodes.count);
       if (repeats < 0) continue;
-      const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** repeats, LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);
+      const pauseMs = jittered(Math.min(FIRST_PAUSE_MS * 2 ** repeats, LONGEST_PAUSE_MS));
       const leftMs = deadline - performance.now();
       await pause(Math.max(0, Math.min(pauseMs, leftMs)), signal, call.background);
       if (pauseMs >= leftMs) break;
     }
     const reasons = Array.from(Object.entries(failures), ([host, reason]) => `${host}: ${reason}`).join("; ");
-    throw this.#unavailable(call, verdicts, `no node gave a verdict within ${Math.round(timeoutMs)} ms (${reasons})`);
+    throw this.#unavailable(
+      call,
+      verdicts,
+      began,
+      `no node gave a verdict within ${Math.round(timeoutMs)} ms (${reasons})`,
+    );
   }
 
   /**
-   * The node's verdict, the reason why it gave none, or nothing if a call with an `entry` must go alone.
+   * The node's verdict or refusal for overload, the reason why it gave neither, or nothing if a call with an `entry` must
+   * go alone.
    * @type {(attempt: Attempt, entry?: string) => Promise<Answer | string | undefined>}
    */
   async #attempt(attempt, entry) {
@@ -260,6 +356,15 @@ export class Cluster {
         return undefined;
       }
       const { status, headers, body } = reply;
+      const isPrompt = performance.now() - sentAt.steady < PROMPT_MS;
+      if (status !== 200 && isOverload(body)) {
+        receipt.unanswered--;
+        call.hasMetOverload = true;
+        if (isPrompt) call.attempts--;
+        this.#nodes.note(node, Health.ready);
+        this.#outage.noteOverload();
+        return { ...reply, problem: "overloaded", node, sentAt, isPrompt, isOnlyCopy: false };
+      }
       if (!hasVerdict(call, status, body)) {
         this.#nodes.note(node, Health.notReady);
         return `status ${status}, ${body.detail ?? "not an answer of Millrace"}`;
@@ -267,10 +372,10 @@ export class Cluster {
       receipt.unanswered--;
       if (!call.mayBeIgnored) this.#nodes.note(node, Health.ready);
       if (reply.isFromLeader !== undefined) this.#nodes.noteLeader(node, reply.isFromLeader);
-      const isPrompt = performance.now() - sentAt.steady < PROMPT_MS;
       const isOnlyCopy = isPrompt && call.attempts === 1;
       const answer = { status, headers, body, problem: problemIn(body), node, sentAt, isPrompt, isOnlyCopy };
       this.#outage.noteAnswer(call, answer);
+      this.#throttle.noteVerdict(call);
       return answer;
     } catch (error) {
       const { node } = attempt;
@@ -299,16 +404,27 @@ export class Cluster {
     }
   }
 
-  /** @type {(call: Call) => void} */
+  /** @type {(call: Invocation) => void} */
   #failIfAway(call) {
     const reasons = call.failFast && this.#outage.reasonsFor(call);
     if (!reasons) return;
-    throw new Unavailable(`the cluster is still away; for an earlier call, ${reasons}`, call.idempotencyKey);
+    throw this.#failure(call, Infinity, `the cluster is still away; for an earlier call, ${reasons}`);
   }
 
-  /** @type {(call: Call, verdictsAtStart: number, message: string) => Unavailable} */
-  #unavailable(call, verdictsAtStart, message) {
+  /** @type {(call: Invocation, verdictsAtStart: number, began: number, message: string) => Unavailable} */
+  #unavailable(call, verdictsAtStart, began, message) {
     if (call.failFast) this.#outage.noteTimeout(call, verdictsAtStart, message);
+    return this.#failure(call, began, message);
+  }
+
+  /**
+   * A failure during an overload must not look like an outage, which may open the limit.
+   * @type {(call: Invocation, began: number, message: string) => Unavailable}
+   */
+  #failure(call, began, message) {
+    if (call.hasMetOverload || (this.#throttle.strainOf(call)?.refusedAt ?? -Infinity) >= began) {
+      return new ClusterOverloaded(`the cluster has been overloaded, and then: ${message}`, call.idempotencyKey);
+    }
     return new Unavailable(message, call.idempotencyKey);
   }
 
@@ -318,20 +434,17 @@ export class Cluster {
     try {
       const call = prepare({ method: "POST", path: "/v1/acquire", expects: ["allowed"], body, isLook: true });
       const outcome = await this.#attempt({ call, turn: this.#turn++, waitMs: 0, timeoutMs: this.#attemptTimeoutMs });
-      return typeof outcome === "object" ? outcome : undefined;
+      return typeof outcome === "object" && outcome.problem !== "overloaded" ? outcome : undefined;
     } catch {
       return undefined;
     }
   }
 
-  /** @type {(ids: string[]) => Promise<unknown>} */
-  #release(ids) {
+  /** @type {(ids: string[]) => Promise<boolean>} */
+  async #release(ids) {
     const node = this.#nodes.chooseWithoutChecks(this.#turn++, []);
-    return this.#transport.send(
-      node.url,
-      requestTo(node, "POST", "/v1/batch", batchOf([], ids)),
-      this.#attemptTimeoutMs,
-    );
+    const request = requestTo(node, "POST", "/v1/batch", batchOf([], ids));
+    return !isOverload(parseObject((await this.#transport.send(node.url, request, this.#attemptTimeoutMs)).text));
   }
 
   /** @type {(url: URL) => Promise<number>} */
@@ -349,6 +462,16 @@ export class Cluster {
     );
   }
 }
+
+/** @type {(ms: number) => number} */
+const jittered = (ms) => ms * (0.5 + Math.random() / 2);
+
+/** @type {(call: Call) => ClusterOverloaded} */
+const overloaded = ({ idempotencyKey }) =>
+  new ClusterOverloaded(
+    "the cluster gets more calls than it can decide, and has not taken this one; try again later",
+    idempotencyKey,
+  );
 
 /** @type {(error: any) => boolean} */
 const wasNeverSent = (error) => /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$/.test((error?.cause ?? error)?.code);

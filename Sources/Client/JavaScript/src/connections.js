@@ -1,5 +1,6 @@
 /** @import { Request, Response } from "./transport.js" */
 import { InvalidCall } from "./errors.js";
+import { isOverload, parseObject } from "./verdicts.js";
 
 /** A node closes idle connections after 75 s. The client closes them first, so that no request meets that. */
 const IDLE_MS = 60_000;
@@ -77,7 +78,7 @@ class Pool {
         response.setEncoding("utf8").on("error", fail);
         response.on("data", (/** @type {string} */ part) => (text += part));
         response.on("end", () => {
-          if (status >= 500 || hasFailed?.(status, text)) {
+          if (hasFailed?.(status, text) ?? (status >= 500 && !isOverload(parseObject(text)))) {
             sent.socket.destroy();
             this.#leave(address);
           }

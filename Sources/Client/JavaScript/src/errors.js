@@ -21,6 +21,10 @@ export class Overloaded extends Unavailable {
   name = "Overloaded";
 }
 
+export class ClusterOverloaded extends Overloaded {
+  name = "ClusterOverloaded";
+}
+
 export class ClusterFull extends Unavailable {
   name = "ClusterFull";
 

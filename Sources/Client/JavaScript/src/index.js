@@ -2,6 +2,7 @@ export { addressKey } from "./address.js";
 export { Client } from "./client.js";
 export {
   ClusterFull,
+  ClusterOverloaded,
   InvalidCall,
   MillraceError,
   NoticesMissed,

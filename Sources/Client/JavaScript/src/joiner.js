@@ -1,16 +1,20 @@
 /** @import { Node, Nodes } from "./nodes.js" */
 /** @import { Releases } from "./releases.js" */
-/** @import { Attempt, Reply } from "./requests.js" */
+/** @import { Attempt, Invocation, Reply } from "./requests.js" */
 /** @import { Transport } from "./transport.js" */
 import { batchOf, isFailure, repliesIn } from "./batch.js";
 import { nodeModule } from "./connections.js";
+import { utf8 } from "./encoding.js";
+import { subjectOf } from "./overload.js";
 import { instant, isFromProxy, requestTo, sendAlone } from "./requests.js";
 import { afterAttentiveMs, onAbort } from "./signals.js";
-import { parseObject } from "./verdicts.js";
+import { isOverload, parseObject } from "./verdicts.js";
 
 const MAXIMUM_CALLS = 1_024;
 /** Nodes take 1 MiB, and so does nginx by default. A character has up to three bytes. */
 const MAXIMUM_CHARACTERS = 340_000;
+/** Even an overloaded node reads a request of up to 4 KiB. */
+const SMALL_BYTES = 3_500;
 const MAXIMUM_REQUESTS = 2;
 /** An older request leaves its turn to the next one, since its node may hang. */
 const OVERDUE_MS = 100;
@@ -141,13 +145,15 @@ export class Joiner {
     );
     // A call that only a failed node can answer must take no other call there.
     const isOpenToAll = this.#nodes.isHealthiest(node);
+    /** @type {Waiter[]} */
     const taken = [];
     let size = 0;
     for (const waiter of this.#waiting) {
-      const only = waiter.attempt.call.node;
-      if (taken.length > 0 && (only ? only !== node : !isOpenToAll)) continue;
-      size += waiter.entry.length + 1;
-      if (taken.length === room || (taken.length > 0 && size > MAXIMUM_CHARACTERS)) break;
+      const { call } = waiter.attempt;
+      const first = taken[0]?.attempt.call;
+      if (first && ((call.node ? call.node !== node : !isOpenToAll) || !mayShare(first, call))) continue;
+      size += (call.goesSmall ? utf8(waiter.entry) : waiter.entry).length + 1;
+      if (taken.length === room || (first && size > (call.goesSmall ? SMALL_BYTES : MAXIMUM_CHARACTERS))) break;
       this.#waiting.delete(waiter);
       taken.push(waiter);
     }
@@ -197,20 +203,32 @@ export class Joiner {
       const timeOut = () => this.#giveUp(waiter, new Error(`no answer within ${Math.round(attempt.timeoutMs)} ms`));
       clocks.push(afterAttentiveMs(0, attempt.timeoutMs, timeOut));
     }
+    const calls = waiters.map((waiter) => waiter.attempt.call);
     /** @type {Reply[] | undefined} */
     let replies;
     /** @type {(status: number, text: string) => Reply[]} */
-    const read = (status, text) => (replies ??= repliesIn(status, parseObject(text), waiters.length));
+    const read = (status, text) => (replies ??= repliesIn(status, parseObject(text), calls));
     const entries = waiters.map((waiter) => waiter.entry);
     const room = entries.reduce((left, entry) => left - entry.length - 1, MAXIMUM_CHARACTERS);
-    const request = requestTo(node, "POST", "/v1/batch", batchOf(entries, this.#releases.take(room)));
+    const released = calls[0]?.goesSmall ? [] : this.#releases.take(room);
+    const request = requestTo(node, "POST", "/v1/batch", batchOf(entries, released));
     request.hasFailed = (status, text) => read(status, text).some(isFailure);
     try {
       const { status, headers, text } = await this.#transport.send(node.url, request, timeoutMs, abandoned.signal);
       node.hasProxy = isFromProxy(headers);
+      if (status !== 200 && isOverload(parseObject(text))) this.#releases.putBack(released);
       return read(status, text);
     } finally {
       for (const stop of clocks) stop();
     }
   }
+}
+
+/**
+ * In small requests, the calls that nodes always take stay apart from those that they may refuse.
+ * @type {(first: Invocation, call: Invocation) => boolean}
+ */
+function mayShare(first, call) {
+  if (!first.goesSmall || !call.goesSmall) return !first.goesSmall && !call.goesSmall;
+  return (subjectOf(first) === undefined) === (subjectOf(call) === undefined);
 }

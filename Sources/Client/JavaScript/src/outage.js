@@ -57,6 +57,11 @@ export class Outage {
     if (showsDecision(answer) && !call.mayBeIgnored && !call.node && !isLeftToProbes) this.#noteVerdict();
   }
 
+  /** A refusal for overload ends an outage, since `failOpen` would otherwise let the flood pass. */
+  noteOverload() {
+    this.#noteVerdict();
+  }
+
   /** @type {(call: Call, verdictsAtStart: number, reasons: string) => void} */
   noteTimeout(call, verdictsAtStart, reasons) {
     if (this.verdicts !== verdictsAtStart) return;

@@ -8,9 +8,12 @@ const [RIDING, ALONE] = [2_048, 8_192];
 const [WAIT_MS, CROWDED_WAIT_MS] = [5_000, 50];
 /** The most bytes that an id takes in a request. */
 const ID_BYTES = 64;
+/** So many ids make a request that even an overloaded node reads. */
+const FEW = 54;
 
 /**
- * The automatic ids that the cluster may forget. Each is sent once, since a lost release costs only memory.
+ * The automatic ids that the cluster may forget. A release that a node may have read is never repeated, since a lost
+ * one costs only memory.
  */
 export class Releases {
   /** @type {string[]} */
@@ -21,7 +24,7 @@ export class Releases {
   #flushing;
   #send;
 
-  /** @param {(ids: string[]) => Promise<unknown>} send Makes one request. */
+  /** @param {(ids: string[]) => Promise<boolean>} send Makes one request. It is false if the node was overloaded. */
   constructor(send) {
     this.#send = send;
   }
@@ -30,9 +33,23 @@ export class Releases {
   add(id) {
     if (this.#waiting.length === LIMIT) return;
     const count = this.#waiting.push(id);
-    if (count !== 1 && count !== RIDING) return;
+    if (count === 1 || count === RIDING) this.#flushAfter(count === 1 ? WAIT_MS : CROWDED_WAIT_MS);
+  }
+
+  /**
+   * For the ids of a request that no node has read.
+   * @param {string[]} ids
+   */
+  putBack(ids) {
+    if (ids.length === 0) return;
+    this.#waiting = ids.concat(this.#waiting).slice(0, LIMIT);
+    this.#flushAfter(WAIT_MS);
+  }
+
+  /** @param {number} ms */
+  #flushAfter(ms) {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.flush(), count === 1 ? WAIT_MS : CROWDED_WAIT_MS);
+    this.#timer = setTimeout(() => this.flush(), ms);
     unref(this.#timer);
   }
 
@@ -52,7 +69,14 @@ export class Releases {
 
   async #sendAll() {
     try {
-      while (this.#waiting.length > 0) await this.#send(this.#waiting.splice(0, ALONE));
+      for (const most of [ALONE, FEW]) {
+        while (this.#waiting.length > 0) {
+          const ids = this.#waiting.splice(0, most);
+          if (await this.#send(ids)) continue;
+          this.putBack(ids);
+          break;
+        }
+      }
     } catch {
       // Further requests to silent nodes would keep the process alive.
       this.#waiting = [];

@@ -8,9 +8,15 @@ import { Health, needsLog } from "./nodes.js";
 import { bodyIn } from "./verdicts.js";
 
 /**
- * @typedef {Call & CallOptions & { text?: string, attempts?: number }} Invocation
- * @typedef {Pick<Answer, "status" | "headers" | "body"> & { isFromLeader?: boolean }} Reply A node names the leader
- *   only if it has used the request's id. Other replies lack `isFromLeader`.
+ * @typedef {object} History
+ * @property {number} [attempts] Those that a node has promptly refused for overload do not count.
+ * @property {boolean} [hasMetOverload] A node has refused the call for overload, or the client has held it back.
+ * @property {boolean} [goesSmall] A node has not read its batch. From then on, it joins only requests that are so small
+ *   that nodes always do.
+ *
+ * @typedef {Call & CallOptions & History & { text?: string }} Invocation
+ * @typedef {Pick<Answer, "status" | "headers" | "body" | "isCollateral"> & { isFromLeader?: boolean }} Reply A node
+ *   names the leader only if it has used the request's id. Other replies lack `isFromLeader`.
  *
  * @typedef {object} Attempt
  * @property {Invocation} call

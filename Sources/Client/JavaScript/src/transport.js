@@ -9,7 +9,8 @@ import { afterAttentiveMs, onAbort, unlessAborted } from "./signals.js";
  * @property {Record<string, string>} [headers]
  * @property {Uint8Array<ArrayBuffer>} [body]
  * @property {number} [waitMs] How long the node may hold it on purpose.
- * @property {(status: number, text: string) => boolean} [hasFailed] Finds a node's failure in a status below 500.
+ * @property {(status: number, text: string) => boolean} [hasFailed] Says whether the response shows a failure of
+ *   the node. By default, a status from 500 on does, unless the node is only overloaded.
  *
  * @typedef {{ status: number, headers: Pick<Headers, "get">, text: string }} Response
  */

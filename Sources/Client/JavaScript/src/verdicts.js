@@ -37,6 +37,12 @@ export const problemIn = ({ type }) => (type === undefined ? undefined : /^urn:m
 export const isFull = (problem) => problem === "journal-full" || problem === "ids-full";
 
 /**
+ * With this problem and the status 503, a healthy node says that the attempt has counted nothing.
+ * @type {(body: any) => boolean}
+ */
+export const isOverload = (body) => problemIn(body) === "overloaded";
+
+/**
  * Even a node that is cut off can tell that a call is wrong, so most problems do not show that it decides.
  * @type {(answer: Answer) => boolean}
  */

@@ -8,6 +8,7 @@ from ._calls import Permit
 from ._changes import Change, KeyChange
 from ._errors import (
     ClusterFull,
+    ClusterOverloaded,
     InvalidCall,
     MillraceError,
     NoticesMissed,
@@ -31,6 +32,7 @@ __all__ = [
     "Change",
     "Client",
     "ClusterFull",
+    "ClusterOverloaded",
     "Decision",
     "Exempt",
     "InvalidCall",

@@ -57,11 +57,11 @@ class Driver:
                 if type(step) is Attempt:  # `match` takes several times as long.
                     result = await state.joiner.join(step)
                 elif type(step) is TakePlace:
-                    result = state.room.places(step.joins).take(id(steps))
+                    result = state.room.places(step).take(id(steps))
                 elif type(step) is IfInterrupted and regrets is not None:
                     regrets.append(step.action)
                 elif type(step) is AwaitPlace:
-                    result = await _await_place(state.room.places(step.joins), id(steps), state.loop, step)
+                    result = await _await_place(state.room.places(step.place), id(steps), state.loop, step)
                 elif type(step) is Send:
                     result = await state.pool.send(step)
                 elif type(step) is Sleep:

@@ -43,12 +43,12 @@ class Driver:
                         result = self._state().joiner.join(step)
                     case TakePlace():
                         room = self._state().room
-                        result = room.places(step.joins).take(id(steps))
+                        result = room.places(step).take(id(steps))
                     case IfInterrupted() if regrets is not None:
                         regrets.append(step.action)
                     case AwaitPlace():
                         room = self._state().room
-                        result = _await_place(room.places(step.joins), id(steps), step)
+                        result = _await_place(room.places(step.place), id(steps), step)
                     case Send():
                         result = self._state().pool.send(step)
                     case Sleep(seconds) if stop is not None:

@@ -7,17 +7,20 @@ from typing import cast
 
 from ._credentials import Token
 from ._encoding import checked_seconds
-from ._errors import ClusterFull, Overloaded, Unavailable
-from ._exchange import FULL, Answer, Call, Health, Lane, Node, patience_ms
+from ._errors import ClusterFull, ClusterOverloaded, Overloaded, Unavailable
+from ._exchange import FULL, OVERLOADED, Answer, Call, Health, Lane, Node, patience_ms
 from ._http import reason_of
-from ._joining import BATCH, MAXIMUM_BYTES, Batch
+from ._joining import BATCH, Batch
 from ._outage import AnsweredRules, Outage, readiness
+from ._overload import TRIAL_SECONDS, Shed, Throttle
 from ._places import Bound
 from ._released import Released
 from ._steps import TIMEOUT_SLICES, Attempt, AwaitPlace, GiveBack, Outcome, Sleep, Spawn, Steps, TakePlace, chance, now
 
 VERSION = "0.7.0"
 FIRST_PAUSE = 0.05
+FIRST_BACK_OFF = 2 * TRIAL_SECONDS
+"""Jitter takes up to half of it away. So the throttle never holds back the repeat of a rule's only call."""
 LONGEST_PAUSE = 1.0
 PROBE_INTERVAL = 1.0
 OUTAGE_WATCH_SECONDS = 60
@@ -53,47 +56,100 @@ class Cluster:
         self._decided_at = -math.inf
         self._outage: Outage | None = None
         self._answered = AnsweredRules()
+        self._throttle = Throttle()
         self._delaying: dict[str, float] = {}
         """The rules that may let a call wait, each with the time at which that is forgotten."""
 
     def ask(self, call: Call, timeout: float | None = None, only: Node | None = None) -> Steps[Answer]:
-        """Waits for a place, and keeps it through all attempts, so that repeats add no load."""
+        """Raises `Unavailable` if there is no verdict in time."""
         if timeout is None or (type(timeout) is DefaultTimeout and type(self.timeout) is not DefaultTimeout):
             timeout = self.timeout
         else:
             checked_seconds("timeout", timeout)
+        try:
+            return (yield from self._route(call, timeout, only, None))
+        except Shed as shed:
+            began, was_sent = shed.began, shed.was_sent
+        return (yield from self._back_off(call, timeout, only, began, was_sent=was_sent))
+
+    def release(self, ids: list[str], timeout: float) -> Steps[Answer | None]:
+        """Sends one batch of ids without calls, once."""
+        call = Call("POST", BATCH, ("answers",), {"release": ids})
+        outcome = yield from self._send_alone(self._prepare(call, self._round(), 0, timeout))
+        return outcome if isinstance(outcome, Answer) else None
+
+    def _back_off(
+        self, call: Call, timeout: float, only: Node | None, began: float, *, was_sent: bool
+    ) -> Steps[Answer]:
+        """Repeats a call with growing pauses. In these it has no place among the calls in flight, which others need."""
+        give_back: GiveBack | None = None
+        pause, is_rested = FIRST_BACK_OFF, False
+        try:
+            if not call.fails_fast and (subject := call.subject()) is not None:
+                place = TakePlace(joins=False, backs_off=subject)
+                if (give_back := (yield place)) is None:
+                    give_back = yield from self._await_turn(call, timeout, began, place)
+                    began, is_rested = now() if _is_patient(call, timeout) else began, not was_sent
+            while was_sent or not call.fails_fast:
+                seconds = 0 if is_rested else chance.uniform(pause / 2, pause)
+                if now() + seconds > self._last_start(call, timeout, began):
+                    break
+                yield Sleep(seconds)
+                try:
+                    return (yield from self._route(call, timeout, only, began))
+                except Shed as shed:
+                    pause, is_rested, was_sent = min(2 * pause, LONGEST_PAUSE), False, shed.was_sent
+        finally:
+            if give_back:
+                give_back()
+        raise _overloaded(call)
+
+    def _await_turn(self, call: Call, timeout: float, began: float, place: TakePlace) -> Steps[GiveBack]:
+        """Waits for a place among the calls that back off."""
+
+        def waits_on() -> bool:
+            is_moving = self._throttle.has_verdict(call, since=now() - timeout)
+            return _is_patient(call, timeout) and is_moving and now() - began < LONGEST_QUEUE_SECONDS
+
+        left = max(FIRST_PAUSE, self._last_start(call, timeout, began) - now())
+        give_back: GiveBack | None = yield AwaitPlace(left, call.lane == Lane.FIRST, place, waits_on)
+        if give_back is None:
+            raise _overloaded(call)
+        return give_back
+
+    def _last_start(self, call: Call, timeout: float, began: float) -> float:
+        """A later attempt would be cut short. Its node would seem silent, and the call would need an undo."""
+        return began + (call.wait or 0) + timeout - min(self._attempt_timeout, timeout / 3)
+
+    def _route(self, call: Call, timeout: float, only: Node | None, since: float | None) -> Steps[Answer]:
+        """Waits for a place, and keeps it through all attempts, so that repeats add no load.
+
+        The timeout of a call that has backed off runs `since` that time.
+        """
         wait = 0 if call.wait is None else checked_seconds("wait", call.wait, may_be_zero=True)
         if wait > 0 or call.lane == Lane.RENEWAL:
-            return (yield from self._repeat_alone(call, wait, timeout, only))
+            return (yield from self._repeat_alone(call, wait, timeout, only, since))
         answer = None
         if not (self._delaying and self._is_delayed(call)) and (entry := call.entry()):
             self._fail_in_outage(call)
-            give_back = (yield _JOINED_PLACE) or (yield from self._await_place(call, timeout, joins=True))
+            give_back = (yield _JOINED_PLACE) or (yield from self._await_place(call, timeout, _JOINED_PLACE, since))
             try:
-                answer = yield from self._repeat(call, 0, timeout, only, entry)
+                answer = yield from self._repeat(call, 0, timeout, only, since, entry)
             finally:
                 give_back()
             if answer is not None and answer.problem == "needs-wait":
                 answer = self._note_delay(call, answer, timeout)
         if answer is None:
             self._fail_in_outage(call)
-            give_back = (yield _OWN_PLACE) or (yield from self._await_place(call, timeout, joins=False))
+            give_back = (yield _OWN_PLACE) or (yield from self._await_place(call, timeout, _OWN_PLACE, since))
             try:
-                answer = yield from self._repeat_alone(call, 0, timeout, only)
+                answer = yield from self._repeat_alone(call, 0, timeout, only, since)
             finally:
                 give_back()
         if answer.problem != "needs-wait":
             return answer
         call.wait = wait = answer.body["delayMs"] / 1000
-        return (yield from self._repeat_alone(call, wait, timeout, only))
-
-    def send_released(self, timeout: float) -> Steps[bool]:
-        """Sends one batch of ids without calls, once, and returns whether a node has taken any."""
-        if not (ids := self.released.take(MAXIMUM_BYTES)):
-            return False
-        call = Call("POST", BATCH, ("answers",), {"release": ids})
-        outcome = yield from self._send_alone(self._prepare(call, self._round(), 0, timeout))
-        return isinstance(outcome, Answer) and outcome.status == 200
+        return (yield from self._repeat_alone(call, wait, timeout, only, since))
 
     def _note_delay(self, call: Call, answer: Answer, timeout: float) -> Answer | None:
         """No call waits in a batch. Returns the answer if an ordinary request would get it too."""
@@ -105,33 +161,45 @@ class Cluster:
     def _is_delayed(self, call: Call) -> bool:
         return call.may_be_delayed and call.wait is None and now() < self._delaying.get(_rule_of(call), -math.inf)
 
-    def _await_place(self, call: Call, timeout: float, *, joins: bool) -> Steps[GiveBack]:
+    def _await_place(self, call: Call, timeout: float, place: TakePlace, since: float | None) -> Steps[GiveBack]:
         began = now()
 
         def waits_on() -> bool:
-            is_patient = isinstance(timeout, DefaultTimeout) and not call.fails_fast
+            is_patient = since is None and _is_patient(call, timeout)
             return is_patient and now() - self._decided_at < timeout and now() - began < LONGEST_QUEUE_SECONDS
 
-        give_back: GiveBack | None = yield AwaitPlace(timeout, call.lane == Lane.FIRST, joins, waits_on)
+        left = timeout if since is None else max(0, self._last_start(call, timeout, since) - began)
+        give_back: GiveBack | None = yield AwaitPlace(left, call.lane == Lane.FIRST, place, waits_on)
         if give_back is not None:
             return give_back
-        message = f"the call was not sent: for {now() - began:.1f} s, {self._bound.places(joins)} others were in flight"
+        if since is not None:
+            raise _overloaded(call)
+        others = self._bound.places(place.joins)
+        message = f"the call was not sent: for {now() - began:.1f} s, {others} others were in flight"
         if self._has_only_failed_nodes():
             yield from self._note_outage(call, began, "no node gives a verdict")
-            raise Unavailable(f"{message}, and no node gives a verdict", call.idempotency_key)
+            raise self._unavailable(call, began, f"{message}, and no node gives a verdict")
         raise Overloaded(f"{message}; make fewer calls, or raise 'max_in_flight'", call.idempotency_key)
 
-    def _repeat_alone(self, call: Call, wait: float, timeout: float, only: Node | None) -> Steps[Answer]:
-        return cast(Answer, (yield from self._repeat(call, wait, timeout, only, "")))
+    def _repeat_alone(
+        self, call: Call, wait: float, timeout: float, only: Node | None, since: float | None
+    ) -> Steps[Answer]:
+        return cast(Answer, (yield from self._repeat(call, wait, timeout, only, since, "")))
 
-    def _repeat(self, call: Call, wait: float, timeout: float, only: Node | None, entry: str) -> Steps[Answer | None]:
+    def _repeat(
+        self, call: Call, wait: float, timeout: float, only: Node | None, since: float | None, entry: str
+    ) -> Steps[Answer | None]:
         """Tries the nodes in rounds, with a growing pause after each round. Raises `Unavailable` at the deadline.
 
         With an `entry`, the attempts are joined with others, and the result is None if the call must go alone.
         """
         # A silent node must leave time for the others.
         patience = timeout / 3 if call.is_large or timeout / 3 < self._attempt_timeout else self._attempt_timeout
-        began = now()
+        arrived = now()
+        began = arrived if since is None else since
+        if self._throttle.strains and not self._throttle.admits(call, arrived):
+            call.has_met_overload = True
+            raise Shed(began, was_sent=False)
         wait_ends = began + wait
         deadline = wait_ends + timeout
         pause = FIRST_PAUSE
@@ -143,11 +211,11 @@ class Cluster:
                 untried = [only] if only else self._round()
             while untried:
                 self._fail_in_outage(call)
-                started = now() if failures else began
+                started = now() if failures else arrived
                 if started >= deadline:
                     reasons = "; ".join(f"{name}: {reason}" for name, reason in failures.items())
                     yield from self._note_outage(call, began, reasons)
-                    raise Unavailable(f"no verdict within {wait + timeout:g} s ({reasons})", call.idempotency_key)
+                    raise self._unavailable(call, began, f"no verdict within {wait + timeout:g} s ({reasons})")
                 wait_left = wait_ends - started if wait_ends > started else 0
                 attempt = self._prepare(call, untried, wait_left, min(wait_left + patience, deadline - started), entry)
                 try:
@@ -157,18 +225,45 @@ class Cluster:
                     raise
                 if outcome is None or attempt.node is None:
                     return None
+                if isinstance(outcome, Answer) and outcome.problem == OVERLOADED:
+                    self._note_overload(call, outcome)
+                    if call.goes_small or not outcome.is_collateral:
+                        self._throttle.note_refusal(call, now())
+                        raise Shed(began, was_sent=True)
+                    call.goes_small = True
+                    failures[attempt.node.endpoint.name] = "it is overloaded"
+                    break
                 if isinstance(verdict := self._judge(call, attempt.node, outcome), Answer):
-                    if verdict.body.get("isolated"):
-                        self._answered.note_answer(call)
-                    elif only is None and _shows_health(verdict, call) and not self._is_left_to_the_probe(call):
-                        self._note_decision()
-                    if verdict.problem in FULL:
-                        raise ClusterFull(verdict.complaint, verdict.problem, call.idempotency_key)
-                    return verdict
+                    return self._accept(call, verdict, only)
                 failures[attempt.node.endpoint.name] = verdict
                 untried.remove(attempt.node)
             yield Sleep(max(0, min(chance.uniform(pause / 2, pause), deadline - now())))
             pause = min(2 * pause, LONGEST_PAUSE)
+
+    def _accept(self, call: Call, verdict: Answer, only: Node | None) -> Answer:
+        if self._throttle.strains:
+            self._throttle.note_verdict(call, now())
+        if verdict.body.get("isolated"):
+            self._answered.note_answer(call)
+        elif only is None and _shows_health(verdict, call) and not self._is_left_to_the_probe(call):
+            self._note_decision()
+        if verdict.problem in FULL:
+            raise ClusterFull(verdict.complaint, verdict.problem, call.idempotency_key)
+        return verdict
+
+    def _note_overload(self, call: Call, refusal: Answer) -> None:
+        """It ends an outage, since `fail_open` would otherwise let the flood pass."""
+        call.has_left, call.has_met_overload = False, True
+        if refusal.is_prompt(now()):
+            call.requests -= 1
+        refusal.node.health = Health.GOOD
+        self._note_decision()
+
+    def _unavailable(self, call: Call, began: float, message: str) -> Unavailable:
+        """A failure during an overload must not look like an outage, which may open the limit."""
+        if call.has_met_overload or self._throttle.has_refusal(call, since=began):
+            return ClusterOverloaded(f"the cluster has been overloaded, and then: {message}", call.idempotency_key)
+        return Unavailable(message, call.idempotency_key)
 
     def _round(self) -> list[Node]:
         """Silent nodes get calls only if all nodes are silent."""
@@ -184,7 +279,7 @@ class Cluster:
     def _fail_in_outage(self, call: Call) -> None:
         if call.fails_fast and (outage := self._known_outage()) and not self._answered.cover(call):
             outage.note_failure(call, now())
-            raise Unavailable(f"the cluster is known to be unavailable ({outage.reasons})", call.idempotency_key)
+            raise self._unavailable(call, now(), f"the cluster is known to be unavailable ({outage.reasons})")
 
     def _is_left_to_the_probe(self, call: Call) -> bool:
         """For keys that it has owned, a node that is cut off may give answers that look like the cluster's."""
@@ -255,6 +350,9 @@ class Cluster:
     def _probe(self, node: Node, call: Call) -> Steps[Answer | None]:
         """Asks once, and returns the node's verdict if it has given one."""
         outcome = yield from self._send_alone(self._prepare(call, [node], 0, self._attempt_timeout))
+        if isinstance(outcome, Answer) and outcome.problem == OVERLOADED:
+            self._note_overload(call, outcome)
+            return None
         verdict = None if outcome is None else self._judge(call, node, outcome)
         return verdict if isinstance(verdict, Answer) else None
 
@@ -299,6 +397,15 @@ class Cluster:
             for other in self._nodes:
                 other.leads = False
         node.leads = leads
+
+
+def _is_patient(call: Call, timeout: float) -> bool:
+    return isinstance(timeout, DefaultTimeout) and not call.fails_fast
+
+
+def _overloaded(call: Call) -> ClusterOverloaded:
+    message = "the cluster gets more calls than it can decide, and has not taken this one; try again later"
+    return ClusterOverloaded(message, call.idempotency_key)
 
 
 def _shows_health(verdict: Answer, call: Call) -> bool:

@@ -35,7 +35,14 @@ class Unavailable(MillraceError):
 
 
 class Overloaded(Unavailable):
-    """This process makes more calls than the cluster answers. The call got no place in time, and was not sent."""
+    """There are more calls than the cluster answers, so do not let the work pass as you might in an outage.
+
+    Unless it is a `ClusterOverloaded`, the call got no place in this process in time, and was not sent.
+    """
+
+
+class ClusterOverloaded(Overloaded):
+    """The nodes refuse calls of this rule, since they get more than they can decide. Such a refusal counts nothing."""
 
 
 class ClusterFull(Unavailable):

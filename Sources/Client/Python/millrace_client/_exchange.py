@@ -10,17 +10,21 @@ from urllib.parse import unquote
 from ._encoding import idempotency_field, milliseconds, target
 from ._errors import InvalidCall
 from ._http import REPLAYED_FIELD, Endpoint
+from ._kinds import Subject
 
 PROBLEM_PREFIX = "urn:millrace:problem:"
 TOO_LARGE = (413, 414, 431)
 """With these statuses, a proxy says that the body, the URL or the head is too large. A repeat would be too."""
 FULL = ("journal-full", "ids-full")
 """These problems have the status 503, but are the whole cluster's verdict. Another node would say the same."""
+OVERLOADED = "overloaded"
+"""With this problem and the status 503, a healthy node says that the attempt has counted nothing."""
 PROMPT_SECONDS = 0.25
 """A slower answer may hide that a proxy has repeated the request, whose first copy is still in some network."""
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 _VERBS = {target(verb): f'"do":"{verb}"' for verb in ("acquire", "reserve", "charge", "undo")}
+_MAY_BE_SHED = {target(verb) for verb in ("acquire", "reserve", "slots")}
 _OF_A_RESERVATION = re.compile("/v1/reserve/([^/]+)/(commit|cancel|progress)")
 
 
@@ -91,7 +95,11 @@ class Call:
     may_be_ignored: bool = False
     """Even a node that is cut off may answer it with a success, as it does the undo of a guard's automatic id."""
     requests: int = 0
-    """How many attempts have begun."""
+    """How many attempts have begun, apart from those that a node has promptly refused for overload."""
+    has_met_overload: bool = False
+    """A node has refused it for overload, or the client has held it back."""
+    goes_small: bool = False
+    """A node has not read its batch. From then on, it joins only requests that are so small that nodes always do."""
 
     def request(self, node: Node, fields: str, wait: float, timeout: float) -> bytes:
         """An attempt that may still wait for this long. `fields` are the header lines that all calls have."""
@@ -140,6 +148,13 @@ class Call:
         """Whether a request of its own should go there. Any other node would pass the call on to the leader."""
         return node.leads and self.needs_log()
 
+    def subject(self) -> Subject | None:
+        """The rules whose overload concerns it. None for calls that nodes always take, such as commits."""
+        if self.body is None or self.target not in _MAY_BE_SHED:
+            return None
+        permits = self.body.get("permits")
+        return str(self.body["rule"]) if permits is None else tuple(str(permit["rule"]) for permit in permits)
+
     def permits(self) -> list[dict[str, Any]]:
         """Empty unless it is a call for tokens."""
         return self.body.get("permits", [self.body]) if self.body and self.target in _VERBS else []
@@ -157,6 +172,8 @@ class Answer:
     sent_at: float
     is_from_leader: bool | None = None
     """None unless the request was for a lone call that needs the log. Only then does a node name the leader."""
+    is_collateral: bool = False
+    """The node has refused the call's whole batch for overload, and other calls are to blame."""
     problem: str | None = field(init=False, default=None)
 
     def __post_init__(self) -> None:

@@ -9,21 +9,25 @@ from collections.abc import Sequence
 from typing import Any, Protocol
 
 from ._encoding import target
-from ._exchange import FULL, PROBLEM_PREFIX, Answer, Health, Node, json_object
+from ._exchange import FULL, OVERLOADED, PROBLEM_PREFIX, Answer, Call, Health, Node, json_object
 from ._http import Response
+from ._overload import flooding
 from ._steps import TIMEOUT_SLICES, Attempt, Outcome, Send, chance, now
 
 BATCH = target("batch")
 MAXIMUM_CALLS = 1024
 MAXIMUM_BYTES = 1_000_000
 """Nodes take 1 MiB, and so does nginx by default."""
+SMALL_BYTES = 3500
+"""Even an overloaded node reads a request of up to 4 KiB."""
 MAXIMUM_REQUESTS = 2
 OVERDUE_SECONDS = 0.1
 """An older request leaves its turn to the next one, since its node may hang."""
 SHARED_FROM = 32
 """So many calls are divided between two requests. The client then works on one while the nodes work on the other."""
 
-_FULL_TYPES = [PROBLEM_PREFIX + name for name in FULL]
+_HEALTHY_TYPES = [PROBLEM_PREFIX + name for name in (*FULL, OVERLOADED)]
+"""These problems have the status 503, but are no failure of the node."""
 
 
 class Batch:
@@ -34,12 +38,14 @@ class Batch:
         self.attempts = attempts
         self.sent_at = now()
         self._outcomes: Sequence[Outcome] = []
+        self._released: list[str] = []
         first = attempts[0]
         if len(attempts) == 1:
             request = first.call.request(node, first.fields, first.wait, first.timeout)
         else:
             body = '{"calls":[' + ",".join([attempt.entry for attempt in attempts]) + "]"
-            if first.released.ids and (ids := first.released.take(MAXIMUM_BYTES - len(body))):
+            if first.released.ids and (ids := first.released.take(_bytes_for(first.call) - len(body))):
+                self._released = ids
                 body += ',"release":' + json.dumps(ids, separators=(",", ":"))
             fields = first.fields + "Content-Type: application/json\r\n"
             request = node.endpoint.request("POST", BATCH, fields, f"{body}}}".encode())
@@ -63,14 +69,36 @@ class Batch:
             self._outcomes = [Answer(status, response.usual_headers(), body, node, self.sent_at, leads)]
         elif status == 200 and _are_answers(each := body.get("answers", []), count):
             self._outcomes = [Answer(one["status"], one.get("headers", {}), one, node, self.sent_at) for one in each]
-            return not any(one["status"] >= 500 and one.get("type") not in _FULL_TYPES for one in each)
+            return not any(one["status"] >= 500 and one.get("type") not in _HEALTHY_TYPES for one in each)
+        elif body.get("type") == PROBLEM_PREFIX + OVERLOADED:
+            self.attempts[0].released.put_back(self._released)
+            self._outcomes = self._unread(status, body)
         elif 400 <= status < 500 and status not in (408, 429):
             # Nothing has counted. One call may have spoilt the body, or a proxy may refuse its size or its path.
             self._outcomes = count * [None]
         else:
             reason = body.get("detail", "not an answer of Millrace")
             self._outcomes = count * [Answer(status, {}, {"detail": reason}, node, self.sent_at)]
-        return status < 500
+        return status < 500 or body.get("type") == PROBLEM_PREFIX + OVERLOADED
+
+    def _unread(self, status: int, body: dict[str, Any]) -> list[Answer]:
+        calls = [attempt.call for attempt in self.attempts]
+        blamed = flooding(calls)
+        return [
+            Answer(status, {}, body, self.node, self.sent_at, is_collateral=call.subject() not in blamed)
+            for call in calls
+        ]
+
+
+def _bytes_for(call: Call) -> int:
+    return SMALL_BYTES if call.goes_small else MAXIMUM_BYTES
+
+
+def _may_share(first: Call, call: Call) -> bool:
+    """In small requests, the calls that nodes always take stay apart from those that they may refuse."""
+    if first.goes_small and call.goes_small:
+        return (first.subject() is None) == (call.subject() is None)
+    return first.goes_small == call.goes_small
 
 
 def _are_answers(answers: Any, count: int) -> bool:
@@ -121,8 +149,8 @@ class Joiner:
                 self.waiting.pop(attempt, None)
                 continue
             node = node or (room == 1 and self._leader_for(attempt)) or self._best_of(attempt.nodes)
-            if _is_among_the_best(node, attempt.nodes):
-                if attempts and (len(attempts) == room or size + len(attempt.entry) > MAXIMUM_BYTES):
+            if _is_among_the_best(node, attempt.nodes) and (not attempts or _may_share(attempts[0].call, attempt.call)):
+                if attempts and (len(attempts) == room or size + len(attempt.entry) > _bytes_for(attempt.call)):
                     break
                 # A finalizer may have made a call meanwhile, and taken this attempt along.
                 if self.waiting.pop(attempt, None):

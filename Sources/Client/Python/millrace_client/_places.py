@@ -8,11 +8,14 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TypeAlias
 
-from ._steps import GiveBack
+from ._kinds import MAXIMUM_SUBJECTS, Subject
+from ._steps import GiveBack, TakePlace
 
 Wake: TypeAlias = Callable[[], object]
 
 JOINED_PLACES = 1024
+BACK_OFF_PLACES = 1024
+"""So many calls of an overloaded rule back off at a time. Without a bound, waking them could take all the CPU."""
 
 
 class DefaultBound(int):
@@ -98,10 +101,17 @@ class Room:
     def __init__(self, bound: Bound) -> None:
         self.alone = Places(bound.count)
         self.joined = Places(JOINED_PLACES) if isinstance(bound.count, DefaultBound) else self.alone
+        self._backing_off: dict[Subject, Places] = {}
 
-    def places(self, joins: bool) -> Places:
-        return self.joined if joins else self.alone
+    def places(self, wanted: TakePlace) -> Places:
+        if wanted.backs_off is None:
+            return self.joined if wanted.joins else self.alone
+        if len(self._backing_off) > MAXIMUM_SUBJECTS:
+            self._backing_off.clear()
+        return self._backing_off.get(wanted.backs_off) or self._backing_off.setdefault(
+            wanted.backs_off, Places(BACK_OFF_PLACES)
+        )
 
     def give_back(self, caller: int) -> None:
-        self.alone.give_back(caller)
-        self.joined.give_back(caller)
+        for places in (self.alone, self.joined, *self._backing_off.copy().values()):
+            places.give_back(caller)

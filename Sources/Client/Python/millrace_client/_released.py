@@ -3,25 +3,28 @@
 from collections import deque
 from contextlib import suppress
 
-from ._encoding import MAXIMUM_ID_BYTES
-
 MAXIMUM_IDS = 50_000
 """Beyond these, the oldest are dropped. The nodes then remember them for an hour."""
 
 
 class Released:
-    """Threads and finalizers share this without a lock. An id is taken once, so a release is never repeated."""
+    """Threads and finalizers share this without a lock. A release that a node may have read is never repeated."""
 
     def __init__(self) -> None:
         self.ids: deque[str] = deque(maxlen=MAXIMUM_IDS)
 
     def take(self, room: int) -> list[str]:
-        """The oldest ids, as many as surely fit into so many bytes of JSON."""
+        """The oldest ids, as many as fit into so many bytes of JSON. They need no escaping."""
         taken = []
-        with suppress(IndexError):  # Another thread has taken the rest.
-            for _ in range(min(len(self.ids), room // (MAXIMUM_ID_BYTES + len('"",')))):
-                taken.append(self.ids.popleft())
+        with suppress(IndexError):  # None is left.
+            while (room := room - len(oldest := self.ids.popleft()) - len('"",')) >= 0:
+                taken.append(oldest)
+            self.ids.appendleft(oldest)
         return taken
+
+    def put_back(self, ids: list[str]) -> None:
+        """For the ids of a request that no node has read."""
+        self.ids.extendleft(reversed(ids))
 
     def oldest(self) -> str | None:
         try:

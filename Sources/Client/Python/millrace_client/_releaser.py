@@ -11,6 +11,8 @@ from typing import ClassVar
 from ._blocking_driver import Driver
 from ._cluster import Cluster
 from ._credentials import Trust
+from ._exchange import OVERLOADED
+from ._joining import MAXIMUM_BYTES, SMALL_BYTES
 from ._places import Bound
 from ._steps import Steps, now
 
@@ -108,9 +110,16 @@ class Receipt:
 
 
 def _flush(cluster: Cluster) -> Steps[None]:
-    deadline = now() + SENDING_SECONDS
-    while (left := deadline - now()) > 0 and (yield from cluster.send_released(left)):
-        pass
+    """If an overloaded node does not read a large request, the ids go in small ones."""
+    deadline, released = now() + SENDING_SECONDS, cluster.released
+    for room in (MAXIMUM_BYTES, SMALL_BYTES):
+        while (left := deadline - now()) > 0 and (ids := released.take(room)):
+            answer = yield from cluster.release(ids, left)
+            if answer is not None and answer.problem == OVERLOADED:
+                released.put_back(ids)
+                break
+            if answer is None or answer.status != 200:
+                return
 
 
 def _note_fork() -> None:

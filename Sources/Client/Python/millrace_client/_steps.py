@@ -13,6 +13,7 @@ from typing import Any, TypeAlias, TypeVar
 
 from ._exchange import Answer, Call, Node
 from ._http import Endpoint, Response
+from ._kinds import Subject
 from ._released import Released
 
 T = TypeVar("T")
@@ -65,6 +66,8 @@ class TakePlace:
     """Takes a place among the calls in flight. The driver answers with a `GiveBack`, or with None if none is free."""
 
     joins: bool
+    backs_off: Subject | None = None
+    """With this, the place is instead one among the calls of that rule that back off."""
 
 
 @dataclass(slots=True)
@@ -73,7 +76,7 @@ class AwaitPlace:
 
     timeout: float
     goes_first: bool
-    joins: bool
+    place: TakePlace
     waits_on: Callable[[], bool]
     """Asked whenever the timeout has passed. If it is true, the call keeps its position for that long again."""
 

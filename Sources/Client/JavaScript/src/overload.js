@@ -1,0 +1,102 @@
+/** @import { Call } from "./cluster.js" */
+import { Places } from "./places.js";
+
+/** A rule counts as overloaded for this long after a node has last said so. */
+const MEMORY_MS = 500;
+/** With the first credits, a single refusal holds back no other call. */
+const [FIRST_CREDITS, CREDITS_OF_A_VERDICT, MAXIMUM_CREDITS] = [16, 2, 1_024];
+/** So often, a call is sent without a credit. */
+export const TRIAL_MS = 100;
+/** So many calls of a rule back off at a time. Without a bound, waking them could take all the CPU. */
+const BACK_OFF_PLACES = 1_024;
+const MAXIMUM_SUBJECTS = 4_096;
+
+/** A call must back off. This never reaches the application. */
+export class Shed {
+  /**
+   * @param {number} began When the call's timeout began.
+   * @param {boolean} wasSent Otherwise the throttle has held it back.
+   */
+  constructor(began, wasSent) {
+    this.began = began;
+    this.wasSent = wasSent;
+  }
+}
+
+/**
+ * @typedef {object} Strain What is known of one rule's overload.
+ * @property {number} refusedAt
+ * @property {number} triedAt
+ * @property {number} decidedAt
+ * @property {number} credits
+ * @property {Places} places For its calls that back off.
+ */
+
+/**
+ * Holds back the calls of a rule that the nodes refuse for overload.
+ *
+ * While a rule is overloaded, each of its attempts costs a credit, and each verdict earns two. So the client offers at
+ * most twice what the nodes decide. That keeps them busy, and the load doubles with each round trip once they have room
+ * again.
+ */
+export class Throttle {
+  /** @type {Map<string | undefined, Strain>} */
+  #strains = new Map();
+
+  /** @type {(call: Call) => Strain | undefined} */
+  strainOf(call) {
+    return this.#strains.size > 0 ? this.#strains.get(subjectOf(call)) : undefined;
+  }
+
+  /** @type {(call: Call, now: number) => boolean} */
+  admits(call, now) {
+    const strain = this.strainOf(call);
+    if (!strain || now >= strain.refusedAt + MEMORY_MS) return true;
+    if (strain.credits > 0) strain.credits--;
+    else if (now < strain.triedAt + TRIAL_MS) return false;
+    strain.triedAt = now;
+    return true;
+  }
+
+  /** @type {(call: Call, now: number) => void} */
+  noteRefusal(call, now) {
+    const subject = subjectOf(call);
+    if (subject === undefined) return;
+    const strain = this.#strains.get(subject);
+    if (strain) {
+      if (now >= strain.refusedAt + MEMORY_MS) strain.credits = FIRST_CREDITS;
+      strain.refusedAt = now;
+      return;
+    }
+    if (this.#strains.size >= MAXIMUM_SUBJECTS) this.#strains.clear();
+    const places = new Places(BACK_OFF_PLACES);
+    this.#strains.set(subject, { refusedAt: now, triedAt: now, decidedAt: -Infinity, credits: FIRST_CREDITS, places });
+  }
+
+  /** @type {(call: Call) => void} */
+  noteVerdict(call) {
+    const strain = this.strainOf(call);
+    if (!strain) return;
+    strain.credits = Math.min(strain.credits + CREDITS_OF_A_VERDICT, MAXIMUM_CREDITS);
+    strain.decidedAt = performance.now();
+  }
+}
+
+/**
+ * The rules whose overload concerns a call. There are none for calls that nodes always take, such as commits.
+ * @type {(call: Call) => string | undefined}
+ */
+export const subjectOf = ({ permits, path, body }) =>
+  path === "/v1/slots" ? Reflect.get(body ?? {}, "rule") : permits?.map((permit) => permit.rule).join();
+
+/**
+ * The rules that have at least an equal share of a batch. A node that has not read the batch cannot name them.
+ * @type {(calls: Call[]) => Set<string | undefined>}
+ */
+export function flooding(calls) {
+  const subjects = calls.map(subjectOf).filter((subject) => subject !== undefined);
+  /** @type {Map<string, number>} */
+  const counts = new Map();
+  for (const subject of subjects) counts.set(subject, (counts.get(subject) ?? 0) + 1);
+  return new Set([...counts].filter(([, count]) => count * counts.size >= subjects.length).map(([subject]) => subject));
+}
