@@ -215,7 +215,7 @@ let releasedExamples: [Target] = examples.map { example in
 
 let testTargets: [Target] = [
     .target(name: "CAllocationCount", path: "Tests/Support/CAllocationCount"),
-    library("Tests/Support/TestSupport", "MillraceBasics"),
+    library("Tests/Support/TestSupport", "MillraceBasics", "MillraceSystemCalls"),
     library("Tests/Support/FrontendTestSupport", "MillraceNodeRuntime"),
     tests("Core/BasicsTests"),
     tests("Core/LimiterCoreTests", "MillraceLimiterCore"),

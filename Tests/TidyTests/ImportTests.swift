@@ -61,9 +61,11 @@ import Testing
         #expect(ours == needed)
     }
 
-    /// The files of `Sources` and `Simulations`, except for the module that has what differs between systems.
+    /// The files that `swift build` compiles, except for the module that has what differs between systems. The examples
+    /// are applications, which cannot use that module.
     private static let portable: [SourceFile] = SourceFile.all.filter {
-        !$0.path.hasPrefix("Tests/") && !$0.path.hasPrefix("Sources/Platform/SystemCalls/")
+        ["Sources/", "Simulations/", "Tests/Support/"].contains(where: $0.path.hasPrefix)
+            && !$0.path.hasPrefix("Sources/Platform/SystemCalls/")
     }
 
     /// The tests run on Linux with Glibc, where the compiler would not notice.

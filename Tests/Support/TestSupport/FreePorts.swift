@@ -1,4 +1,4 @@
-import Glibc
+import MillraceSystemCalls
 import Synchronization
 
 /// Free ports of this machine. They are below those that the kernel uses for outgoing connections, so no connection
@@ -38,7 +38,7 @@ public enum FreePorts {
     }
 
     private static func isFree(_ port: Int) -> Bool {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+        let descriptor: CInt = SocketCalls.open(family: AF_INET, type: SocketCalls.streamType)
         defer { close(descriptor) }
         // A process that another test is starting has a copy of this socket for a moment.
         var on: Int32 = 1

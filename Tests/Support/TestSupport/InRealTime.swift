@@ -1,6 +1,5 @@
 internal import Dispatch
 internal import Foundation
-internal import Glibc
 internal import Synchronization
 public import Testing
 
