@@ -167,6 +167,34 @@ test("of two limits, the fields describe the nearer one, or the one that refuses
   }
 });
 
+test("two limiters with one rule name each of its limits once", async (t) => {
+  const answer = ({ body: { key } }) => {
+    const list = (parameter) =>
+      ["api", `api/${key}`].map((name) => `"${name}";${parameter}=${parseInt(key, 10)}`).join(", ");
+    return {
+      ...(key.endsWith("!") ? refused : allowed()),
+      headers: { "RateLimit-Policy": list("q"), RateLimit: list("r") },
+    };
+  };
+  for (const [outer, inner, shown] of [
+    ["2", "10", 2],
+    ["10", "2", 2],
+    ["2", "2 too", 2],
+    ["2", "10!", 10],
+  ]) {
+    const settings = [outer, inner].map((key) => ({ rule: "api", key: () => key }));
+    const { node, visit } = await setUp(t, answer, ...settings);
+    const [first, second] = settings.map((options) => rateLimitFetch(new Client(node.address, patient), options));
+    const request = new Request("http://a.test");
+    for (const { headers } of [await visit(), await first(request, () => second(request, () => new Response()))]) {
+      for (const [field, parameter] of Object.entries({ "RateLimit-Policy": "q", RateLimit: "r" })) {
+        const own = [outer, inner].map((key) => `"api/${key}";${parameter}=${parseInt(key, 10)}`);
+        assert.deepEqual(headers.get(field).split(", ").sort(), [`"api";${parameter}=${shown}`, ...own].sort());
+      }
+    }
+  }
+});
+
 test("a handler's own fields stay only if its limit is nearer", async (t) => {
   const client = new Client((await mockNode(t, byName)).address, patient);
   const fieldsOf = ({ params: { left } }) => ({ "x-ratelimit-remaining": left, "x-ratelimit-limit": "99" });

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import threading
 from dataclasses import dataclass
 
@@ -158,6 +159,27 @@ def test_two_limiters_show_the_nearer_limit_once(web, mock, outer, inner, verdic
     singles = [reply.values(f"X-RateLimit-{name}") for name in ("Limit", "Remaining", "Reset")]
     assert singles == [[f"{shown}0"], [f"{shown}"], [f"{shown}"]]
     assert reply.values("RateLimit") == [f'"inner";r={inner}', f'"outer";r={outer}']
+
+
+@pytest.mark.parametrize(
+    ("outer", "inner", "verdict", "shown"),
+    [(2, 10, ALLOWED, 2), (10, 2, ALLOWED, 2), (2, 2, ALLOWED, 2), (2, 10, REFUSED, 10)],
+)
+def test_two_limiters_with_one_rule_name_each_of_its_limits_once(web, mock, outer, inner, verdict, shown):
+    def answer(request):
+        status, left = (verdict, inner) if request.body["key"] == "inner" else (ALLOWED, outer)
+        names = ["api", f"api/{request.body['key']}"]
+        lists = {"RateLimit-Policy": "q", "RateLimit": "r"}
+        return *status[:2], {field: ", ".join(f'"{name}";{p}={left}' for name in names) for field, p in lists.items()}
+
+    mock.answers = [answer]
+    app = web.app([("RateLimit-Policy", '"a, b";q=1')])
+    reply = web.call(limited(web, mock.addresses, limited(web, mock.addresses, app, key=lambda _: "inner")))
+    for field, p in [("RateLimit-Policy", "q"), ("RateLimit", "r")]:
+        text = ", ".join(reply.values(field))
+        assert re.findall(f'"api";{p}=(\\d+)', text) == [str(shown)]
+        assert (text.count('"api/inner"'), text.count('"api/192.0.2.7"')) == (1, 1)
+        assert ('"a, b";q=1' in text) == (p == "q" and verdict is ALLOWED)
 
 
 @pytest.mark.parametrize(("own", "shown"), [("3", "3"), ("70", "5"), ("many", "5")])

@@ -72,7 +72,6 @@ function setFields(response, status, outcome) {
   const target = {
     get: (name) => response.getHeader?.(name),
     set: (name, value) => response.setHeader(name, value),
-    append: (name, value) => response.appendHeader(name, value),
   };
   addFields(target, status, outcome);
 }

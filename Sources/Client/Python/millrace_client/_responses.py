@@ -5,12 +5,11 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Any, TypeAlias
+from typing import Any
 
 from ._answers import Decision
 from ._encoding import present
-
-Headers: TypeAlias = list[tuple[str, str]]
+from ._limit_lists import Headers, without_repeats
 
 _PROBLEM_TYPES = {
     HTTPStatus.TOO_MANY_REQUESTS: "https://iana.org/assignments/http-problem-types#quota-exceeded",
@@ -48,7 +47,7 @@ def with_limit(headers: Iterable[tuple[str, str]], decision: Decision, is_refusa
     `RateLimit` and `RateLimit-Policy` are lists, with an item for each limit. The `X-RateLimit` fields can describe
     only one limit: the one that has refused, or else the one with fewer tokens left.
     """
-    theirs, ours = list(headers), list(decision.headers.items())
+    theirs, ours = without_repeats(list(headers), list(decision.headers.items()), is_refusal=is_refusal)
     left = _remaining(theirs)
     if left < math.inf and (is_refusal or left <= _remaining(ours)):
         return theirs + _without_single_fields(ours)

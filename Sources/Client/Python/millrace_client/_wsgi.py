@@ -12,7 +12,8 @@ from ._blocking import Client
 from ._calls import Permit, Priority
 from ._errors import InvalidCall
 from ._gate import Exempt, Gate, Labels
-from ._responses import Headers, Rejection, with_limit
+from ._limit_lists import Headers
+from ._responses import Rejection, with_limit
 from ._steps import T
 
 
