@@ -46,6 +46,15 @@ extension SystemTests {
             #expect(lines.allSatisfy { $0.hasLatencies }, "\(result.output)")
         }
 
+        @Test func aFloodHasALineForEachLoadAndItsBooksAreChecked() throws {
+            let result = try Binary.run(
+                program: Binary.path(), ["bench", "overload", "--ways", "grpc", "--seconds", "0.2"], within: 240)
+            try #require(result.code == 0, "\(result.errors)")
+            let loads: [Substring] = result.output.matches(of: #/\| gRPC \| a \w+ \| (\d+)x/#).map(\.1)
+            #expect(loads == ["1", "2", "10", "100", "1", "2", "10", "100"], "\(result.output)")
+            #expect(result.output.contains(#/gRPC, a meter: usage [1-9]/#), "\(result.output)")
+        }
+
         /// The processes that have this temporary folder, and `text` in their arguments.
         private func processes(with text: String, in temporary: TemporaryFolder) throws -> [pid_t] {
             try FileManager.default.contentsOfDirectory(atPath: "/proc").compactMap { pid_t($0) }.filter {
@@ -64,6 +73,7 @@ extension SystemTests {
             (["same-work", "--redis", "/nothing"], "there is no redis-server at '/nothing'"),
             (["same-work", "--postgres", "/nothing"], "there is no PostgreSQL in '/nothing'"),
             (["same-work", "--rows", "node", "--repository", "/nothing"], "give a checkout of Millrace"),
+            (["overload", "--redis", "/nothing"], "there is no redis-server at '/nothing'"),
             (["piles", "--scale", "0"], "--scale must be from 0.001 to 1"),
         ])
         func aMistakeIsNamed(arguments: [String], message: String) throws {

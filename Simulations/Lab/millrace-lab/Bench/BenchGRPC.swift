@@ -40,7 +40,7 @@ extension Bench {
                 let cluster = try await BenchCluster.start(rules: rules)
                 let constant = ConstantHTTP2Server(group: cluster.group, answer: try GRPC.answer)
                 let ports = [cluster.grpcPorts[0], try await constant.start()]
-                let load = try H2Load(message: try GRPC.request(user: "hot"), seconds: seconds)
+                let load = try H2Load(message: try GRPC.request("user", "hot"), seconds: seconds)
                 var results: [[H2Load.Result]] = [[], []]
                 for round in 0..<rounds {
                     tell("ShouldRateLimit", round: round, of: rounds)
@@ -63,12 +63,8 @@ extension Bench {
 
         /// The calls per second that each server answers when nearly every call is for a different user.
         private func measureRandom(_ ports: [Int], group: any EventLoopGroup) async throws -> [Double] {
-            let (user, connections) = ("######", 4)
-            let message = try GRPC.request(user: user)
-            guard let at = message.indices.first(where: { message[$0...].starts(with: user.utf8) }) else { return [] }
-            let calls = GRPCLoad(
-                message: (Array(message[..<at]), Array(message[(at + user.utf8.count)...])), keys: 100_000,
-                connections: connections)
+            let connections: Int = 4
+            let calls: GRPCLoad = try GRPC.load(of: "user", keys: 100_000, connections: connections)
             var results: [[Double]] = [[], []]
             for _ in 0..<rounds {
                 for (i, port) in ports.enumerated() {
@@ -82,9 +78,19 @@ extension Bench {
             return results.map(median)
         }
 
-        private static func request(user: String) throws -> [UInt8] {
+        /// Calls in the domain `bench`, whose one entry has this key and a random value.
+        static func load(of key: String, keys: Int, connections: Int) throws -> GRPCLoad {
+            let blank: String = "######"
+            let message: [UInt8] = try request(key, blank)
+            let place: Range<Int> = message.firstRange(of: blank.utf8)!
+            return GRPCLoad(
+                message: (Array(message[..<place.lowerBound]), Array(message[place.upperBound...])), keys: keys,
+                connections: connections)
+        }
+
+        private static func request(_ key: String, _ value: String) throws -> [UInt8] {
             var (request, descriptor, entry) = (RateLimitRequest(), RateLimitDescriptor(), RateLimitDescriptor.Entry())
-            (entry.key, entry.value) = ("user", user)
+            (entry.key, entry.value) = (key, value)
             descriptor.entries = [entry]
             (request.domain, request.descriptors) = ("bench", [descriptor])
             return try request.serializedBytes()

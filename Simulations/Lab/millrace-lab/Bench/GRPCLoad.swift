@@ -46,7 +46,11 @@ struct GRPCLoad {
 struct FrameCounter {
     private var head: [UInt8] = []
     private var payloadLeft = 0
+    /// The value of ``payloadLeft`` at a message's overall code; 0 in other frames.
+    private var codeAt: Int = 0
     private(set) var callsWithoutMessage = 0
+    /// The calls whose overall code is OK.
+    private(set) var admitted: Int = 0
 
     /// Returns the number of calls that end in these bytes.
     mutating func count(_ bytes: UnsafeRawBufferPointer) -> Int {
@@ -54,6 +58,8 @@ struct FrameCounter {
         while i < bytes.count {
             if payloadLeft > 0 {
                 let taken = min(payloadLeft, bytes.count - i)
+                let code: Int = payloadLeft - codeAt
+                if (0..<taken).contains(code), bytes[i + code] == 1 { admitted += 1 }
                 payloadLeft -= taken
                 i += taken
                 continue
@@ -62,6 +68,8 @@ struct FrameCounter {
             i += 1
             guard head.count == 9 else { continue }
             payloadLeft = Int(head[0]) << 16 | Int(head[1]) << 8 | Int(head[2])
+            // The code follows the five bytes of the message's length, and the tag of its first field.
+            codeAt = head[3] == 0 ? max(0, payloadLeft - 6) : 0
             // A frame with data, or header fields that end the stream.
             if head[3] == 0 { callsWithoutMessage -= 1 }
             if head[3] == 1, head[4] & 0x1 != 0 {

@@ -148,7 +148,7 @@ struct AnswerCounter {
     private var isInBody = false
     private var isLineStart = true
     private(set) var errors = 0
-    private var frames = FrameCounter()
+    private(set) var frames = FrameCounter()
 
     init(_ framing: LoadGenerator.Framing) { self.framing = framing }
 

@@ -34,9 +34,11 @@ struct ResultTable {
 
     var text: String {
         let head: [String] = headings + ["calls a second", "ratio", "median, ms", "p99, ms", "processor, µs"]
-        var rows: [String] = [ResultTable.row(head), String(repeating: "|---", count: head.count) + "|"]
-        for line in lines { rows.append(ResultTable.row(line.labels + figures(of: line))) }
-        return rows.joined(separator: "\n")
+        return ResultTable.markdown(head: head, rows: lines.map { $0.labels + figures(of: $0) })
+    }
+
+    static func markdown(head: [String], rows: [[String]]) -> String {
+        ([row(head), String(repeating: "|---", count: head.count) + "|"] + rows.map(row)).joined(separator: "\n")
     }
 
     /// The speeds of single rounds, which show the noise.
@@ -54,7 +56,7 @@ struct ResultTable {
     }
 
     /// A figure as the manual writes it: 0.72, 4.1, 38 or 15,700. It is empty for NaN.
-    private static func rounded(_ value: Double) -> String {
+    static func rounded(_ value: Double) -> String {
         guard value.isFinite else { return "" }
         guard value >= 1_000 else { return String(format: value < 1 ? "%.2f" : value < 10 ? "%.1f" : "%.0f", value) }
         let step: Double = value < 10_000 ? 10 : value < 100_000 ? 100 : 1_000

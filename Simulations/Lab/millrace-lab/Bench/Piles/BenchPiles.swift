@@ -59,7 +59,7 @@ extension Bench {
             // A node may still be at work, and a probe counts a wait only when that has ended.
             try await Task.sleep(for: .seconds(6))
             let (longest, longestSync): (Double, Double) = (probes.map { $0.stop() }.max()!, syncs.stop())
-            let newTerm: UInt64 = (1...3).compactMap { nodes.status(of: $0)?.term }.reduce(term, max)
+            let newTerm: UInt64 = max(term, nodes.term)
             let wait: String = longest.isFinite ? String(format: "longest wait %.0f ms", longest) : "a probe has failed"
             say("  \(size) \(pile.things): \(outcome)")
             say(

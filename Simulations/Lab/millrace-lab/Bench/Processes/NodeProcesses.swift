@@ -13,6 +13,8 @@ final class NodeProcesses {
     private let announced: [Int]
     /// The ports for embedded clients; none unless the nodes serve those.
     let clientPorts: [Int]
+    /// The ports for gRPC; none unless the nodes serve that.
+    let grpcPorts: [Int]
     /// The processes by node number.
     private(set) var processes: [Int: Process] = [:]
 
@@ -20,11 +22,12 @@ final class NodeProcesses {
     /// that they should use.
     init(
         _ program: URL, in owner: BenchProcesses, options: [String] = [], environment: [String: String] = [:],
-        servesClients: Bool = false, route: (Int) throws -> Int = { $0 }
+        servesClients: Bool = false, servesGRPC: Bool = false, route: (Int) throws -> Int = { $0 }
     ) throws {
         (self.program, self.owner, self.options, self.environment) = (program, owner, options, environment)
         ports = try (1...3).map { _ in (try owner.freePort(), try owner.freePort(), try owner.freePort()) }
         clientPorts = servesClients ? try (1...3).map { _ in try owner.freePort() } : []
+        grpcPorts = servesGRPC ? try (1...3).map { _ in try owner.freePort() } : []
         announced = try ports.map { try route($0.peer) }
         for node in 1...3 { try start(node) }
     }
@@ -45,13 +48,14 @@ final class NodeProcesses {
         let peer: Int = ports[node - 1].peer
         let listen: [String] = announced[node - 1] == peer ? [] : ["--listen", "127.0.0.1:\(peer)"]
         let clients: [String] = clientPorts.isEmpty ? [] : ["--clients", "127.0.0.1:\(clientPorts[node - 1])"]
+        let grpc: [String] = grpcPorts.isEmpty ? [] : ["--grpc", "127.0.0.1:\(grpcPorts[node - 1])"]
         processes[node] = try owner.start(
             program,
             [
                 "serve", "--node", "\(node)", "--cluster", members, "--data",
                 data(of: node).path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
                 "127.0.0.1:\(ports[node - 1].http)",
-            ] + listen + clients + options, environment: environment)
+            ] + listen + clients + grpc + options, environment: environment)
     }
 
     /// Ends a node at once, and deletes its data.
@@ -84,5 +88,21 @@ final class NodeProcesses {
         // A node that is about to start does not answer.
         guard let data = try? LatencyProbe.page("/v1/cluster", port: ports[node - 1].http) else { return nil }
         return try? JSONDecoder().decode(ClusterStatus.self, from: data)
+    }
+
+    /// The highest term that a node knows, which grows with each election.
+    var term: UInt64 { (1...3).compactMap { status(of: $0)?.term }.max() ?? 0 }
+
+    /// What all keys of a rule have used in the current window.
+    func usage(of rule: String) throws -> Int {
+        let table: String = try InstalledProgram(at: program).output(
+            ["usage", rule, "--http", "127.0.0.1:\(httpPort(of: 1))"], against: Array(processes.values))
+        let rows: [[Substring]] = table.split(separator: "\n").map {
+            $0.split(separator: ",", omittingEmptySubsequences: false)
+        }
+        guard let column = rows.first?.firstIndex(of: "used") else {
+            throw StartFailure(.failed, "the export has failed: \(table.prefix(600))")
+        }
+        return rows.compactMap { $0.dropFirst(column).first.flatMap { Int($0) } }.reduce(0, +)
     }
 }

@@ -5,7 +5,6 @@ import MillraceServer
 /// Three nodes with the default settings.
 final class MillraceBiller: Biller {
     let name: String = "Millrace"
-    private let program: URL
     private let nodes: NodeProcesses
     private let early: RequestForm = MillraceCaller.form(.call, key: "c-early", depth: Books.earlyCalls)
     /// The sum of the journal's lines that were read so far.
@@ -18,7 +17,7 @@ final class MillraceBiller: Biller {
           - {name: metered, rate: 1000/s, quota: 0/month, overage: 1000000, journal: month}
         """
 
-    private init(_ program: URL, nodes: NodeProcesses) { (self.program, self.nodes) = (program, nodes) }
+    private init(nodes: NodeProcesses) { self.nodes = nodes }
 
     static func start(_ program: URL, in owner: BenchProcesses) async throws -> MillraceBiller {
         let file: URL = owner.folder.appending(path: "rules.yaml")
@@ -26,7 +25,7 @@ final class MillraceBiller: Biller {
         try rules.write(to: file, atomically: true, encoding: .utf8)
         let nodes = try NodeProcesses(program, in: owner, options: ["--rules", file.path], servesClients: true)
         try await nodes.settled()
-        return MillraceBiller(program, nodes: nodes)
+        return MillraceBiller(nodes: nodes)
     }
 
     private var ports: [Int] { (1...3).map(nodes.httpPort) }
@@ -88,7 +87,7 @@ final class MillraceBiller: Biller {
 
     func books() throws -> Books {
         try readJournal()
-        return Books(usage: try ["billed", "prepaid", "metered"].map(usage).reduce(0, +), journal: journal)
+        return Books(usage: try ["billed", "prepaid", "metered"].map(nodes.usage).reduce(0, +), journal: journal)
     }
 
     /// Nobody reads the peers' journals during a round, so this one is read between the rounds.
@@ -97,17 +96,5 @@ final class MillraceBiller: Biller {
             let tokens: [String] = AnswerBytes(bytes: Array(page.utf8)).values(after: #""tokens":"#, upTo: ",")
             journal += tokens.compactMap { Int($0) }.reduce(0, +)
         }
-    }
-
-    private func usage(of rule: String) throws -> Int {
-        let table: String = try InstalledProgram(at: program).output(
-            ["usage", rule, "--http", "127.0.0.1:\(ports[0])"], against: servers)
-        let rows: [[Substring]] = table.split(separator: "\n").map {
-            $0.split(separator: ",", omittingEmptySubsequences: false)
-        }
-        guard let column = rows.first?.firstIndex(of: "used") else {
-            throw StartFailure(.failed, "the export has failed: \(table.prefix(600))")
-        }
-        return rows.compactMap { $0.dropFirst(column).first.flatMap { Int($0) } }.reduce(0, +)
     }
 }

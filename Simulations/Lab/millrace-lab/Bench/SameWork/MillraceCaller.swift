@@ -35,7 +35,12 @@ final class MillraceCaller: CallerLoad.Caller {
     }
 
     static func form(_ work: Work, key: String, depth: Int) -> RequestForm {
-        let (fields, attempt): (String, String) = (work.fields(key: key), String(repeating: "~", count: 16))
+        form(fields: work.fields(key: key), depth: depth)
+    }
+
+    /// Calls with these fields in JSON, each with an idempotency key and an attempt.
+    static func form(fields: String, depth: Int) -> RequestForm {
+        let attempt: String = String(repeating: "~", count: 16)
         guard depth > 1 else {
             let head: String = "Idempotency-Key: \(RequestForm.id)\r\nMillrace-Attempt: \(attempt)\r\n"
             return RequestForm(post("acquire", head: head, body: "{\(fields)}"))
@@ -67,11 +72,11 @@ final class MillraceCaller: CallerLoad.Caller {
         throw StartFailure(.failed, "Millrace has not admitted a call: \(details.first ?? answer.text)")
     }
 
-    private static func batch(_ calls: [String]) -> [UInt8] {
+    static func batch(_ calls: [String]) -> [UInt8] {
         post("batch", head: "", body: #"{"calls":[\#(calls.joined(separator: ","))]}"#)
     }
 
-    private static func post(_ path: String, head: String, body: String) -> [UInt8] {
+    static func post(_ path: String, head: String, body: String) -> [UInt8] {
         let start: String = "POST /v1/\(path) HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
         return Array("\(start)\(head)Content-Length: \(body.utf8.count)\r\n\r\n\(body)".utf8)
     }

@@ -4,7 +4,7 @@ import MillraceServer
 /// A primary and two replicas that sync each write, with the function of billed.lua.
 final class RedisBiller: Biller {
     let name: String = "Redis"
-    private let peer: RedisPeer
+    let peer: RedisPeer
     private let cli: InstalledProgram
     private let early: RedisCaller
 

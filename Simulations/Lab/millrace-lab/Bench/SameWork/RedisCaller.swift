@@ -16,8 +16,7 @@ final class RedisCaller: CallerLoad.Caller {
     private static let linesOfDisks: Int = 3
 
     init(port: Int, _ wait: RedisWait, key: String, depth: Int) throws {
-        let call: [UInt8] = respCommand(["FCALL", "bill", "3", key, RequestForm.id, "journal", "1"])
-        var request: [UInt8] = Array(repeatElement(call, count: depth).joined())
+        var request: [UInt8] = Array(repeatElement(RedisCaller.bill(key), count: depth).joined())
         var lines: Int = depth
         if wait == .afterWait {
             request += RedisCaller.waitForReplica
@@ -31,6 +30,11 @@ final class RedisCaller: CallerLoad.Caller {
         self.lines = lines
         form = RequestForm(request)
         connection = try LatencyProbe(port: port, patience: 60)
+    }
+
+    /// A call of billed.lua, for a ``RequestForm``.
+    static func bill(_ key: String) -> [UInt8] {
+        respCommand(["FCALL", "bill", "3", key, RequestForm.id, "journal", "1"])
     }
 
     func call() throws {
