@@ -56,15 +56,12 @@ struct Books: Sendable {
     /// The accounts of a call, each once. `places` has the index of each key's account.
     ///
     /// Make the list before the call. The compiler would copy all the books to evaluate such an argument.
-    func load(_ keys: [(id: BucketID, rule: UInt64?, counters: [BucketID])]) -> (accounts: [Account], places: [Int]) {
-        var accounts: [Account] = []
-        accounts.reserveCapacity(keys.count)
-        let places: [Int] = keys.map { key in
-            if let place = accounts.indices.first(where: { accounts[$0].id == key.id }) { return place }
-            let same = keys.lazy.filter { $0.id == key.id }
-            accounts.append(
-                load(key.id, rule: same.compactMap(\.rule).first, counters: Array(same.flatMap(\.counters))))
-            return accounts.count - 1
+    func load(_ keys: [(id: BucketID, rule: UInt64?, counters: [BucketID])]) -> (accounts: [Account], places: CallKeys)
+    {
+        let places = CallKeys(ofPermits: keys.count) { keys[$0].id }
+        let accounts: [Account] = (0..<places.different).map { place in
+            let same = places.permits(of: place).lazy.map { keys[$0] }
+            return load(same[0].id, rule: same.compactMap(\.rule).first, counters: Array(same.flatMap(\.counters)))
         }
         return (accounts, places)
     }

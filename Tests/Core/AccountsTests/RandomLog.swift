@@ -22,6 +22,8 @@ struct RandomLog: ~Copyable {
     private(set) var law = JournalLaw()
     /// The long period of the run. Short ones make windows end often.
     private let period: Period
+    /// The most permits of one call.
+    var mostPermits: Int = 3
 
     init(seed: UInt64, format: Int) throws {
         var random = SplitMix64(seed: seed)
@@ -233,12 +235,12 @@ struct RandomLog: ~Copyable {
         return PlainCommand(random.pick(actions), key: ledger.account(random.pick(["x", "y"]), rule: "caller"))
     }
 
-    /// A call for up to three permits, which may be a reservation.
+    /// A call for up to ``mostPermits`` permits, which may be a reservation.
     private mutating func call() -> LoggedCall {
         let (isWhole, id): (Bool, CallID?) = (format >= 13 && !one(in: 8), one(in: 3) ? callID() : nil)
         let isCharge: Bool = one(in: 10)
         var parts: [Reserved.Part] = []
-        var permits: [AccountRequest] = (0...random.below(3)).map { _ in
+        var permits: [AccountRequest] = (0...random.below(mostPermits)).map { _ in
             var request: AccountRequest = permit(isWhole: isWhole)
             (request.id, request.purpose) = (id, isCharge ? .charge : .take)
             if one(in: 8) { request.terms?.need = .optional }

@@ -54,6 +54,19 @@ struct RecordedHashTests {
         #expect(hashes == Self.recorded[format], "\(format): \(hashes.map { String($0, radix: 16) })")
     }
 
+    /// In these calls, most keys come several times. The program of 0.6.0 has given the hashes.
+    @Test(
+        arguments: [(13, 0x2f05_a53d_a24b_8d85), (14, 0xb0a9_07b0_cc0d_6a1b), (15, 0x6f53_7fcc_0e90_b838)]
+            as [(Int, UInt64)])
+    func longCallsKeepTheirMeaning(format: Int, recorded: UInt64) throws {
+        let hash: UInt64 = try (0..<6).reduce(0) { sum, seed in
+            var log = try RandomLog(seed: UInt64(seed), format: format)
+            log.mostPermits = seed % 2 == 0 ? 8 : 40
+            return try sum ^ log.run(batches: 160, restarts: false)
+        }
+        #expect(hash == recorded, "\(String(hash, radix: 16))")
+    }
+
     @Test(arguments: Tier.sample(0..<40 as Range<UInt64>, first: 4))
     func aSnapshotChangesNoResultOfTheNewestFormat(seed: UInt64) throws {
         let hashes: [UInt64] = try [false, true].map { restarts in

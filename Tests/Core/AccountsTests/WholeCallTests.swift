@@ -25,6 +25,14 @@ struct WholeCallTests {
         #expect(usage == [100, 100, 0])
     }
 
+    @Test func eachOfManyEqualPermitsIsJudgedOnTopOfThoseBefore() {
+        let log = RateLog(rule(rate(burst: 1_000), quota(100)))
+        let answers: [AccountAnswer] = log.call(Array(repeating: log.permit(1), count: JointCall.maximumPermits))
+        #expect(answers.map { $0.result == .refused(by: .quota) } == (0..<256).map { $0 >= 100 })
+        #expect(answers.dropFirst(100).map(\.earlier) == Array(100..<256))
+        #expect([log.used(), log.billed()] == [0, 0])
+    }
+
     @Test func itPassesWithoutAnOptionalPermit() {
         for _ in 0..<2 { log.call([log.permit(30), log.permit(6, rule: "small", need: .optional)]) }
         #expect(usage == [60, 60, 6])

@@ -56,44 +56,58 @@ struct CallStep {
                 account, as: cause(ofKey: key, among: keys, requests, result.outcome.permits, reserves: reserved != nil)
             )
         }
+        if requests.indices.contains(where: { requests[$0].id != nil }) {
+            noteIDs(of: requests, keys: keys, on: accounts, &result, &calls, at: books.now)
+        }
+        return result
+    }
+
+    /// Remembers the idempotency key of a call under each of its keys, or notes that it was replayed.
+    private func noteIDs(
+        of requests: [AccountRequest], keys: CallKeys, on accounts: [Account], _ result: inout Result,
+        _ calls: inout CallMemory, at now: Moment
+    ) {
+        let decision: Judge.Decision = result.decision
         let isReplay: Bool = decision.result.isRepeat && decision.answers.allSatisfy { $0.result == .replayed }
-        for i in keys.indices where requests[i].id != nil {
-            if isReplay { result.outcome.permits[i].fate = calls.noteReplay(of: requests[i], at: books.now) }
-            var receipt = Receipt(time: books.now.time)
-            for k in keys.indices where keys[k] == keys[i] { receipt.add(decision.rulings[k], at: books.now) }
+        let receipts: ShortList<Receipt> = keys.mapKeys { own in
+            own.reduce(into: Receipt(time: now.time)) { $0.add(decision.rulings[$1], at: now) }
+        }
+        var withParts: [Int: CallID] = [:]
+        for i in keys.indices {
+            guard let id = requests[i].id else { continue }
+            if isReplay { result.outcome.permits[i].fate = calls.noteReplay(of: requests[i], at: now) }
+            let receipt: Receipt = receipts[keys[i]]
             remember(
                 requests[i], under: accounts[keys[i]].policy, decision.result, receipt, &result.outcome.permits[i],
-                &calls,
-                at: books.now)
-            guard receipt.plan == 0, receipt.tokens > 0, decision.result == .admitted,
-                !books.now.semantics.billsWholeWindows
+                &calls, at: now)
+            guard receipt.plan == 0, receipt.tokens > 0, decision.result == .admitted, !now.semantics.billsWholeWindows,
+                withParts.updateValue(id, forKey: keys[i]) != id
             else { continue }
-            let own: [Ruling] = keys.indices.filter { keys[$0] == keys[i] }.map { decision.rulings[$0] }
-            calls.remember(partsOf: requests[i], countedBy: own, at: books.now)
+            let own: [Ruling] = keys.permits(of: keys[i]).map { decision.rulings[$0] }
+            calls.remember(partsOf: requests[i], countedBy: own, at: now)
         }
         // One rule may remember ids for longer than another.
         if isReplay, let fate = result.outcome.permits.lazy.compactMap(\.fate).first {
             for i in keys.indices { result.outcome.permits[i].fate = fate }
         }
-        return result
     }
 
     /// Nothing may follow from a look, since a node may answer that by itself. It asks the log about a refusal that
     /// causes a notice.
     private func notify(
-        of requests: [AccountRequest], keys: [Int], reserves: Bool, _ result: Result, _ accounts: inout [Account],
+        of requests: [AccountRequest], keys: CallKeys, reserves: Bool, _ result: Result, _ accounts: inout [Account],
         _ books: inout Books
     ) {
         guard books.rules.hasNotices else { return }
         let isCutOff: Bool =
             result.decision.result.isDecision && result.decision.result != .admitted && !result.decision.isHopeless
+        let spent: ShortList<Amount> = keys.mapKeys { own in
+            own.lazy.filter { !reserves && !result.decision.rulings[$0].windows.isEmpty }
+                .reduce(Amount.zero) { $0 + result.outcome.permits[$1].counted }
+        }
         for i in keys.indices {
             if result.outcome.permits[i].counted > 0 || result.outcome.permits[i].lent > 0 {
-                let own = keys.indices.lazy.filter {
-                    keys[$0] == keys[i] && !reserves && !result.decision.rulings[$0].windows.isEmpty
-                }
-                let spent: Amount = own.reduce(Amount.zero) { $0 + result.outcome.permits[$1].counted }
-                books.notify(&accounts[keys[i]], spending: spent.value)
+                books.notify(&accounts[keys[i]], spending: spent[keys[i]].value)
             }
             guard isCutOff else { continue }
             books.notify(&accounts[keys[i]], of: result.decision.rulings[i], on: requests[i], at: books.now)
@@ -102,11 +116,12 @@ struct CallStep {
 
     /// What the lines of one of the call's keys say.
     private func cause(
-        ofKey key: Int, among keys: [Int], _ requests: [AccountRequest], _ answers: [AccountAnswer], reserves: Bool
+        ofKey key: Int, among keys: CallKeys, _ requests: [AccountRequest], _ answers: [AccountAnswer], reserves: Bool
     ) -> Journal.Cause {
-        let first: AccountRequest = requests[keys.firstIndex(of: key)!]
+        let own: ShortList<Int> = keys.permits(of: key)
+        let first: AccountRequest = requests[own[0]]
         var cause = Journal.Cause(reserves ? .reserve : first.purpose.kindOfLine, note: first.note)
-        for i in keys.indices where keys[i] == key { cause.lent += answers[i].lent }
+        for i in own { cause.lent += answers[i].lent }
         return cause
     }
 

@@ -27,10 +27,11 @@ struct EarlyRefusal {
 
     /// The same for several permits, or a reservation.
     func outcome(of call: LoggedCall, in table: borrowing AccountTable) -> LoggedCall.Outcome? {
+        // The sum of one key's permits may earn a penalty that none earns alone.
+        let keys = CallKeys(ofPermits: call.permits.count) { call.permits[$0].account }
+        guard keys.different == keys.count else { return nil }
         var isRefused: Bool = false
-        for (i, permit) in call.permits.enumerated() {
-            // The sum of one key's permits may earn a penalty that none earns alone.
-            guard !call.permits[..<i].contains(where: { $0.account == permit.account }) else { return nil }
+        for permit in call.permits {
             switch finding(about: permit, in: table) {
             case .fits: break
             case .refused: isRefused = true

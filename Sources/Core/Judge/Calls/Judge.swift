@@ -26,7 +26,7 @@ package struct Permit: Sendable {
     package init(_ request: AccountRequest, recall: Recall = .new) { (self.request, self.recall) = (request, recall) }
 }
 
-/// Decides a call of one to 16 permits, on the accounts of its keys (design, "In the log").
+/// Decides a call of one to 256 permits, on the accounts of its keys (design, "In the log").
 package struct Judge {
     private let examiner: Examiner
     private let inPlace = InPlace()
@@ -85,9 +85,7 @@ package struct Judge {
             (permits[$0].request.terms?.need ?? .required, rulings[$0].answer.admitted > 0)
         }
         if let first = JointCall.refusing(needs).first {
-            let sums: [Ruling] = permits.indices.map {
-                refusal(of: $0, among: permits, rulings, accounts[permits[$0].key])
-            }
+            let sums: [Ruling] = sums(of: permits, tried: rulings, on: accounts)
             let (answers, isHopeless) = refuse(permits, by: sums, tried: rulings, on: &accounts)
             // A request for no tokens at all has not passed either.
             let result: CallResult = results[first] == .admitted ? .refused(by: .quota) : results[first]
@@ -123,10 +121,11 @@ package struct Judge {
 
     /// A permit whose key comes again shows where the key stands after the whole call.
     private func answers(to permits: [Permit], admittedBy rulings: [Ruling], _ accounts: [Account]) -> [AccountAnswer] {
-        permits.indices.map { i in
+        guard accounts.count < permits.count else { return rulings.map(\.answer) }
+        let last: [Int] = lastPermits(ofKeys: accounts.count, among: permits) { _ in true }
+        return permits.indices.map { i in
             var answer: AccountAnswer = rulings[i].answer
-            guard answer.admitted > 0, permits.indices.contains(where: { $0 > i && permits[$0].key == permits[i].key })
-            else { return answer }
+            guard answer.admitted > 0, last[permits[i].key] > i else { return answer }
             // A look never has a `dueIn`, so keep the one that the permit has got, such as a charge's debt.
             let look: AccountAnswer = look(at: permits[i], of: accounts[permits[i].key])
             let debt: Int64 = answer.rate?.dueIn ?? 0
@@ -135,6 +134,13 @@ package struct Judge {
             answer.isAfterCall = true
             return answer
         }
+    }
+
+    /// For each key, the index of its last permit that matches; -1 if none does.
+    private func lastPermits(ofKeys count: Int, among permits: [Permit], where matches: (Int) -> Bool) -> [Int] {
+        var last = [Int](repeating: -1, count: count)
+        for i in permits.indices where matches(i) { last[permits[i].key] = i }
+        return last
     }
 
     /// The answer to each permit of a call that the log knows already, or cannot decide.
@@ -154,16 +160,16 @@ package struct Judge {
         // A call that can never pass blocks nobody. Only its permits that can never pass may count as refused.
         let isHopeless: Bool = zip(permits, rulings).contains { $1.neverPasses && $0.request.terms?.need == .required }
         var answers: [AccountAnswer] = rulings.map(\.answer)
+        let lastCounting: [Int] = lastPermits(ofKeys: accounts.count, among: permits) {
+            rulings[$0].answer.admitted == 0 && rulings[$0].answer.counted > 0
+        }
         for (i, permit) in permits.enumerated() {
             var penalty: Ruling = rulings[i]
             // Under two plans, credits may pay for less than the sums say.
             if penalty.answer.admitted > 0, !examiner.now.semantics.sumsAcrossPlans { penalty.block = tried[i].block }
             if isHopeless { penalty.block = nil }
             // A key counts a refusal once, with all that its permits have asked for.
-            let countsLater: Bool = permits.indices.contains {
-                $0 > i && permits[$0].key == permit.key && rulings[$0].answer.admitted == 0
-                    && rulings[$0].answer.counted > 0
-            }
+            let countsLater: Bool = lastCounting[permit.key] > i
             if penalty.answer.admitted > 0 || countsLater || isHopeless && !penalty.neverPasses {
                 (penalty.windows, penalty.paid, answers[i].counted) = ([], 0, 0)
             }
@@ -183,59 +189,19 @@ package struct Judge {
         return (answers, isHopeless)
     }
 
-    /// A permit's ruling on its key as that was before the call. If the key has come before, it is about the sum of
+    /// Each permit's ruling on its key as that was before the call. If the key has come before, it is about the sum of
     /// the key's permits: the caller must wait until all of them fit.
-    private func refusal(of i: Int, among permits: [Permit], _ tried: [Ruling], _ account: Account) -> Ruling {
-        let ofKey: [Int] = (0..<i).filter { permits[$0].key == permits[i].key }
-        guard !ofKey.isEmpty else { return tried[i] }
-        let earlier: [Int] = ofKey.filter { permits[$0].request.terms?.need == .required }
-        var (sum, ahead, ruling): (Permit, Int64, Ruling) = (permits[i], 0, Ruling())
-        let adds: (quotas: Bool, rate: Bool) =
-            examiner.now.semantics.sumsAfterRefusal
-            ? formerSums((earlier + [i]).map { (permits[$0], tried[$0]) }, account)
-            : (!fitsQuotas(permits[i], after: earlier.map { permits[$0] }, of: account), true)
-        for k in earlier {
-            let cost: Int64 = permits[k].request.cost
-            if adds.quotas, !tried[k].answer.windows.isEmpty {
-                sum.request.cost = min(sum.request.cost + cost, Quota.maximumTokens)
-            }
-            if adds.rate, tried[k].answer.rate != nil { ahead = min(ahead + cost, Quota.maximumTokens) }
-        }
-        sum.request.want = 0
-        examiner.examine(sum, of: account, rateCost: (permits[i].request.cost, ahead), into: &ruling)
-        ruling.answer.earlier = sum.request.cost - permits[i].request.cost
-        return ruling
-    }
-
-    /// Whether a permit's quotas have its tokens on top of earlier permits, which may have paid credits under other
-    /// plans. Neither a block nor a rate has a say.
-    private func fitsQuotas(_ permit: Permit, after earlier: [Permit], of account: Account) -> Bool {
-        var all: [Permit] = earlier + [permit]
-        for i in all.indices {
-            (all[i].request.terms, all[i].request.want) = (nil, 0)
-            if i < earlier.count { all[i].request.purpose = .charge }
-        }
-        var known: Account = account
-        known.setting.outlivesErasure = false
-        return pass(all, afterBlockOf: known)
-    }
-
-    /// What ``Semantics/sumsAfterRefusal`` adds up: all or nothing.
-    private func formerSums(_ tried: [(permit: Permit, ruling: Ruling)], _ account: Account) -> (Bool, Bool) {
-        let allFit: Bool =
-            account.block == nil || examiner.now.semantics.sumsAcrossPlans
-            ? tried.allSatisfy { $0.ruling.answer.admitted > 0 } : pass(tried.map(\.permit), afterBlockOf: account)
-        return (!allFit, !allFit)
-    }
-
-    /// Whether only its block keeps a key's permits from passing.
-    private func pass(_ permits: [Permit], afterBlockOf account: Account) -> Bool {
-        var (free, ruling): (Account, Ruling) = (account, Ruling())
-        free.block = nil
-        return permits.allSatisfy { permit in
-            examiner.examine(permit, of: free, into: &ruling)
-            examiner.enter(ruling, about: permit, in: &free)
-            return ruling.answer.admitted > 0
+    private func sums(of permits: [Permit], tried: [Ruling], on accounts: [Account]) -> [Ruling] {
+        guard accounts.count < permits.count else { return tried }
+        let last: [Int] = lastPermits(ofKeys: accounts.count, among: permits) { _ in true }
+        var earlier = [EarlierPermits?](repeating: nil, count: accounts.count)
+        return permits.indices.map { i in
+            let key: Int = permits[i].key
+            let sum: Ruling = earlier[key]?.sum(with: permits[i], tried: tried[i], by: examiner) ?? tried[i]
+            guard last[key] > i else { return sum }
+            if earlier[key] == nil { earlier[key] = EarlierPermits(of: accounts[key], examiner.now.semantics) }
+            earlier[key]!.add(permits[i], tried: tried[i], by: examiner)
+            return sum
         }
     }
 

@@ -22,7 +22,8 @@ public struct Undo: Hashable, Sendable {
     /// `request` is that of ``Call/init(undoing:key:attempt:)``, and `keys` has one for each of its permits.
     package init(of request: borrowing PendingRequest, keys: [Key]) {
         (asAcquire, asReservation) = CallID.candidates(forUndo: request)
-        self.keys = keys.indices.filter { !keys[..<$0].contains(keys[$0]) }.map { keys[$0] }
+        var seen: Set<Key> = []
+        self.keys = keys.count == 1 ? keys : keys.filter { seen.insert($0).inserted }
         note = request.note
     }
 
