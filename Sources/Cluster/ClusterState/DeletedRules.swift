@@ -38,6 +38,8 @@ struct DeletedRules: Hashable, Sendable {
         }
     }
 
+    func has(_ name: String) -> Bool { entries.indices.contains { entries[$0].rule.rule.name == name } }
+
     /// Takes out the rule with this name, because it is added again.
     mutating func take(_ name: String) -> VersionedRule? {
         guard let at = entries.firstIndex(where: { $0.rule.rule.name == name }) else { return nil }

@@ -4,22 +4,27 @@ package import MillraceLimiterCore
 ///
 /// This is checked when rules are submitted. Rules that are already in a log or a snapshot still load.
 package enum IneffectiveRules {
-    /// Why these changes of the `current` rules are refused; nil if they are not.
-    package static func refusal(of changes: [RuleChange], to current: [Rule]) -> String? {
-        var rules = Dictionary(current.map { ($0.name, $0) }) { first, _ in first }
+    /// Why these changes of the `current` rules, which are sorted by name, are refused; nil if they are not.
+    package static func refusal(of changes: [RuleChange], to current: [VersionedRule]) -> String? {
+        // A deleted rule is there as nil.
+        var touched: [String: Rule?] = [:]
         var changed: Set<String> = []
+        func next(named name: String) -> Rule? { touched[name] ?? current.place(ofRule: name).map { current[$0].rule } }
         for change in changes {
-            if case .delete(let name) = change { rules[name] = nil }
-            if case .put(let rule) = change, rules.updateValue(rule, forKey: rule.name) != rule {
-                changed.insert(rule.name)
+            if case .delete(let name) = change { touched[name] = .some(nil) }
+            if case .put(let new) = change, next(named: new.name) != new {
+                touched[new.name] = new
+                changed.insert(new.name)
             }
         }
-        for rule in rules.values.filter(\.shadow).sorted(by: { $0.name < $1.name }) {
+        let trials: [String] = current.indices.filter { current[$0].rule.tries.map(changed.contains) == true }
+            .map { current[$0].rule.name }
+        for case let rule? in changed.union(trials).sorted().map(next(named:)) where rule.shadow {
             if rule.concurrency != nil, changed.contains(rule.name) {
                 return "rule '\(rule.name)': slots are always enforced, so a shadow rule can limit only the rate: "
                     + "omit 'shadow' or 'concurrency'"
             }
-            if let tried = rule.tries, rules[tried]?.limitsTokens == false,
+            if let tried = rule.tries, next(named: tried)?.limitsTokens == false,
                 !changed.isDisjoint(with: [rule.name, tried])
             {
                 return "rule '\(rule.name)' cannot be tried beside '\(tried)', which has no rate: "

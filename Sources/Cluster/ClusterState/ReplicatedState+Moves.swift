@@ -14,11 +14,9 @@ extension ReplicatedState {
 
     /// The rules in force, each with its home.
     public var housedRules: [VersionedRule] {
-        rules.map { rule in
-            var housed: VersionedRule = rule
-            housed.isInLog = home(ofRule: rule.rule.name) != nil
-            return housed
-        }
+        var housed: [VersionedRule] = rules
+        for i in rules.indices where home(ofRule: rules[i].rule.name) != nil { housed[i].isInLog = true }
+        return housed
     }
 
     /// Why the log counts a rule's rates; nil if its owners do.
@@ -56,19 +54,16 @@ extension ReplicatedState {
                 && RangeID.all.contains { !accounts.homes.due(in: $0, followed: ranges[$0].followed).isEmpty }
     }
 
-    /// Moves the rules that need the log by what they say. Those that are not `known` have no keys at any owner.
-    mutating func moveRules(known: Set<String>) {
+    /// Moves the rules that need the log by what they say. A rule that `isNew` has no keys at any owner.
+    mutating func moveRules(isNew: (String) -> Bool) {
         guard format >= .rates else { return }
-        let names: [String] = rules.map(\.rule.name) + deletedRules.entries.map(\.rule.rule.name)
-        accounts.homes.keep(only: Set(names.map { accounts.hash(ofRule: $0) }))
-        for rule in rules.map(\.rule) where rule.needsLog {
-            let hash: UInt64 = accounts.hash(ofRule: rule.name)
-            accounts.homes.move(hash, for: .rule, at: applied, isNew: !known.contains(rule.name))
+        let hashes: [UInt64] = rules.indices.map { accounts.hash(ofRule: rules[$0].rule.name) }
+        let deleted: [DeletedRules.Entry] = deletedRules.entries
+        accounts.homes.keep(only: hashes + deleted.indices.map { accounts.hash(ofRule: deleted[$0].rule.rule.name) })
+        for i in rules.indices where accounts.homes[hashes[i]] == nil && rules[i].rule.needsLog {
+            accounts.homes.move(hashes[i], for: .rule, at: applied, isNew: isNew(rules[i].rule.name))
         }
     }
-
-    /// The rules that are in force, or whose buckets may not have refilled since they were deleted.
-    var knownRules: Set<String> { Set(rules.map(\.rule.name) + deletedRules.entries.map(\.rule.rule.name)) }
 
     /// Takes over the keys that their owners have written down. Call it right after a batch.
     mutating func takeOverKeys() {

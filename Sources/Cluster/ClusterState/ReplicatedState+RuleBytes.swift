@@ -1,3 +1,4 @@
+import MillraceBasics
 import MillraceLimiterCore
 
 /// The size of all rules. The limits on their number and on each of them would allow more than a snapshot can hold.
@@ -12,18 +13,21 @@ extension ReplicatedState {
     public func refusal(ofSize changes: [RuleChange], maximum: Int = maximumRuleBytes) -> String? {
         var added = 0
         for case .put(let rule) in changes where rule.listBytes > 0 {
-            if !rules.contains(where: { $0.rule == rule }) { added += rule.listBytes }
+            if rules.place(ofRule: rule.name).map({ rules[$0].rule }) != rule { added += rule.listBytes }
         }
         guard added > 0 else { return nil }
         let axis = latestAxis
         var bytes = added
-        for known in rules + deletedRules.entries.filter({ $0.refilled > axis }).map(\.rule) {
-            bytes += known.previous.reduce(known.rule.listBytes) { $0 + Rule.bytes(of: $1.overrides) }
-        }
+        rules.span.forEachInPlace { bytes += $1.listBytes }
+        for deleted in deletedRules.entries where deleted.refilled > axis { bytes += deleted.rule.listBytes }
         guard bytes > maximum else { return nil }
         return "the overrides and weights of all rules would have \(bytes) bytes, and the maximum is \(maximum): "
             + "delete large rules, and wait until their buckets have refilled"
     }
+}
+
+extension VersionedRule {
+    fileprivate var listBytes: Int { previous.reduce(rule.listBytes) { $0 + Rule.bytes(of: $1.overrides) } }
 }
 
 extension Rule {

@@ -1,4 +1,5 @@
 import MillraceAccounts
+import MillraceBasics
 package import MillraceJudge
 package import MillraceLimiterCore
 
@@ -6,9 +7,6 @@ package import MillraceLimiterCore
 // stored or proposed before the rule became secret is dealt with here.
 
 extension ReplicatedState {
-    /// The rules in force that count by fingerprints.
-    var rulesWithSecretKeys: Set<String> { Set(rules.filter { rules.hasSecretKeys($0.rule) }.map(\.rule.name)) }
-
     /// The rules whose keys come from a header field with credentials, also deleted ones and trials.
     var rulesWithCredentials: Set<String> {
         let all: [Rule] = rules.map(\.rule) + deletedRules.entries.map(\.rule.rule)
@@ -75,5 +73,14 @@ extension ReplicatedState {
             }
         }
         return clean
+    }
+}
+
+extension [VersionedRule] {
+    /// The names of the rules that count by fingerprints.
+    var withSecretKeys: [String] {
+        var names: [String] = []
+        span.forEachInPlace { if hasSecretKeys($1.rule) { names.append($1.rule.name) } }
+        return names
     }
 }

@@ -58,7 +58,7 @@ public struct ReplicatedState: ~Copyable {
     public private(set) var maximumKeys = ClusterParameters().initialKeys
     /// The last entry before ``Format/keys``. Versions of rules up to here may have records of their own.
     var lastLegacyEntry = LogIndex.max
-    /// The hashes of ``rulesWithSecretKeys``. It follows from ``rules``.
+    /// The hashes of the rules with secret keys. It follows from ``rules``.
     private(set) var secretRules: Set<UInt64> = []
     private let inPlace = InPlace()
 
@@ -147,15 +147,15 @@ public struct ReplicatedState: ~Copyable {
             ranges = RangeMap { _ in RangeState(capacity: capacity) }
             return [.formed]
         case .rules(let changes, let request, let origin, let condition):
-            let (known, housed): (Set<String>, Set<String>) = (restorableRules, format >= .rates ? knownRules : [])
-            let wereSecret: Set<String> = rulesWithSecretKeys
+            let (oldRules, oldDeleted): ([VersionedRule], DeletedRules) = (rules, deletedRules)
             let effects = apply(changes, request, by: origin, when: condition, at: index)
             guard effects.contains(.rulesChanged) else { return effects }
-            accounts.forgetPlans(ofRules: known.subtracting(restorableRules))
             followRules()
-            useFingerprints(inRules: rulesWithSecretKeys.subtracting(wereSecret))
-            moveRules(known: housed)
-            accounts.noteChange(ofRules: rules.filter { $0.version == index }.map(\.rule.name))
+            let (secret, wereSecret): ([String], [String]) = (rules.withSecretKeys, oldRules.withSecretKeys)
+            if secret != wereSecret { useFingerprints(inRules: Set(secret).subtracting(wereSecret)) }
+            moveRules { oldRules.place(ofRule: $0) == nil && !oldDeleted.has($0) }
+            accounts.noteChange(
+                ofRules: rules.indices.filter { rules[$0].version == index }.map { rules[$0].rule.name })
             guard slots.count > 0 else { return effects }
             let events = slots.rulesChanged(at: index) { [rules] in rules.slots($0) }
             slots.makeOffers(of: events, proposedBy: request.incarnation)
@@ -234,15 +234,17 @@ public struct ReplicatedState: ~Copyable {
         if accounts.clock.time > 0 { restores.add(backupAt: accounts.clock.time) }
     }
 
-    /// The rules that are in force, or that a rollback can bring back. Only stored plans need to know.
-    private var restorableRules: Set<String> {
-        !accounts.hasPlansOrTerms ? [] : Set(rules.map(\.rule.name) + history.entries.map(\.name))
+    /// Frees the stored plans of those of these rules that are not in force, and that no rollback can bring back.
+    private mutating func forgetPlans(ofRules names: [String]) {
+        let gone = Set(names.filter { rules.place(ofRule: $0) == nil })
+        guard accounts.hasPlansOrTerms, !gone.isEmpty else { return }
+        accounts.forgetPlans(ofRules: gone.subtracting(history.entries.lazy.map(\.name)))
     }
 
     mutating func followRules() {
         guard let genesis else { return }
         accounts.follow(rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)))
-        secretRules = Set(rulesWithSecretKeys.map { accounts.hash(ofRule: $0) })
+        secretRules = Set(rules.withSecretKeys.map { accounts.hash(ofRule: $0) })
     }
 
     /// The journal's outbox gets an eighth of the memory for so many keys.
@@ -267,7 +269,7 @@ public struct ReplicatedState: ~Copyable {
             useFingerprints(inRules: rulesWithCredentials)
         }
         if beginsRates {
-            moveRules(known: knownRules)
+            moveRules { _ in false }
             if !domains.isEmpty { accounts.homes.move(RuleHomes.ownLimits, for: .ownLimit, at: applied) }
         }
         let axis = latestAxis
@@ -296,9 +298,10 @@ public struct ReplicatedState: ~Copyable {
             return [.done(request, refusal: RuleCondition.needsSurvey)]
         }
         for case .renewZones(let zones) in changes where format >= .ledger { accounts.renew(zones) }
-        let changed = next.rules != rules || next.domains.current != domainHistory.current
-        history.add(from: rules, to: next.rules, version: index, origin: origin)
+        let changed = !next.differences.isEmpty && next.rules != rules || next.domains.current != domainHistory.current
+        let forgotten: [String] = history.add(next.differences, from: rules, to: next.rules, version: index, by: origin)
         (rules, deletedRules, domainHistory) = (next.rules, next.deleted, next.domains)
+        if changed { forgetPlans(ofRules: forgotten) }
         watches.follow(rules)
         return (changed ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
     }
@@ -309,14 +312,15 @@ public struct ReplicatedState: ~Copyable {
     }
 
     private func risks(of next: ChangedRules) -> [RuleRisk] {
-        rules.compactMap { old in
-            RuleRisk(from: old.rule, to: next.rules.place(ofRule: old.rule.name).map { next.rules[$0].rule })
+        next.differences.compactMap { difference in
+            difference.old.flatMap { RuleRisk(from: rules[$0].rule, to: difference.new.map { next.rules[$0].rule }) }
         }
     }
 
     /// The rules as some changes leave them.
     private struct ChangedRules {
         let rules: [VersionedRule]
+        let differences: [RuleDifference]
         let deleted: DeletedRules
         let domains: Domains
     }
@@ -331,15 +335,15 @@ public struct ReplicatedState: ~Copyable {
         while let change = rest.popFirst() {
             switch change {
             case .put(let rule):
-                let at = next.firstIndex { $0.rule.name == rule.name }
+                let at = next.place(ofRule: rule.name)
                 let known = at.map { next[$0] } ?? deleted.take(rule.name)
                 let new =
                     known?.changed(to: rule, version: index, axis: axis, format: format, lastLegacy: lastLegacyEntry)
                     ?? VersionedRule(rule: rule, version: index)
                 if format < .keys, let refusal = new.refusal(axis: axis) { throw RuleRefusal(refusal) }
-                if let at { next[at] = new } else { next.append(new) }
+                if let at { next[at] = new } else { next.insert(new, at: next.place(forRule: rule.name)) }
             case .delete(let name):
-                guard let at = next.firstIndex(where: { $0.rule.name == name }) else {
+                guard let at = next.place(ofRule: name) else {
                     throw RuleRefusal("there is no rule '\(name)'")
                 }
                 deleted.add(next.remove(at: at), axis: axis, lastLegacy: lastLegacyEntry)
@@ -366,17 +370,16 @@ public struct ReplicatedState: ~Copyable {
         if let refusal = ReplicatedState.refusal(rules: next.count, &deleted, axis: axis) ?? domains.refusal {
             throw RuleRefusal(refusal)
         }
-        next.sort { $0.rule.name < $1.rule.name }
         if let refusal = next.refusalOfTrials { throw RuleRefusal(refusal) }
-        return ChangedRules(rules: next, deleted: deleted, domains: domains)
+        let differences: [RuleDifference] = RuleDifference.all(from: rules, to: next)
+        return ChangedRules(rules: next, differences: differences, deleted: deleted, domains: domains)
     }
 
     /// The changes that put `new` rules in the place of those that a domain had.
     private static func replace(_ old: Domain?, by new: [Rule], among rules: [VersionedRule]) -> [RuleChange] {
         let kept = Set(new.map(\.name))
-        let known = Set(rules.map(\.rule.name))
         // Somebody may have deleted a rule of the domain by its name.
-        let gone = Set(old?.ruleNames ?? []).subtracting(kept).intersection(known).sorted()
+        let gone = Set(old?.ruleNames ?? []).subtracting(kept).filter { rules.place(ofRule: $0) != nil }.sorted()
         return gone.map { .delete($0) } + new.map { .put($0) }
     }
 
@@ -402,9 +405,9 @@ extension [VersionedRule] {
     /// The reason why the trial rules are invalid; nil if they are valid. The rules must be sorted by name.
     fileprivate var refusalOfTrials: String? {
         var trials: [String: String] = [:]
-        for trial in self {
-            guard let tried = trial.rule.tries else { continue }
-            let name = trial.rule.name
+        for i in indices {
+            guard let tried = self[i].rule.tries else { continue }
+            let name = self[i].rule.name
             guard let at = place(ofRule: tried) else {
                 return "rule '\(name)' is tried beside '\(tried)', so there must be a rule '\(tried)': "
                     + "add or keep it, or delete '\(name)' first"

@@ -34,19 +34,18 @@ struct RuleHistory: Hashable, Sendable {
         bytes = entries.reduce(0) { $0 + $1.bytes }
     }
 
-    /// Adds the differences between two lists of rules, which must be sorted by name.
-    mutating func add(from old: [VersionedRule], to new: [VersionedRule], version: UInt64, origin: ChangeOrigin) {
-        var (i, j) = (0, 0)
-        while i < old.count || j < new.count {
-            let before = i < old.count && (j == new.count || old[i].rule.name <= new[j].rule.name) ? old[i].rule : nil
-            let after = j < new.count && (i == old.count || new[j].rule.name <= old[i].rule.name) ? new[j].rule : nil
-            if before != nil { i += 1 }
-            if after != nil { j += 1 }
+    /// Adds the differences between two lists of rules. Returns the names in the changes that it forgets for them.
+    mutating func add(
+        _ differences: [RuleDifference], from old: [VersionedRule], to new: [VersionedRule], version: UInt64,
+        by origin: ChangeOrigin
+    ) -> [String] {
+        for difference in differences {
+            let (before, after) = (difference.old.map { old[$0].rule }, difference.new.map { new[$0].rule })
             guard before != after, let name = (before ?? after)?.name else { continue }
             entries.append(Entry(version: version, name: name, origin: origin, before: before))
             bytes += entries.last!.bytes
         }
-        forgetOldest()
+        return forgetOldest()
     }
 
     /// Removes the overrides of erased keys, which are given by their rules.
@@ -59,14 +58,15 @@ struct RuleHistory: Hashable, Sendable {
         }
     }
 
-    private mutating func forgetOldest() {
+    private mutating func forgetOldest() -> [String] {
         var count = 0
         while entries.count - count > RuleHistory.maximumChanges || bytes > RuleHistory.maximumBytes {
             bytes -= entries[count].bytes
             forgotten = entries[count].version
             count += 1
         }
-        entries.removeFirst(count)
+        defer { entries.removeFirst(count) }
+        return entries.prefix(count).map(\.name)
     }
 
     /// The changes that roll the rules with this prefix back to `version`. Nil if that version is no longer in the

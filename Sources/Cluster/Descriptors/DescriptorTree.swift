@@ -1,3 +1,5 @@
+import MillraceLimiterCore
+
 /// The descriptors of a ``Domain`` in a form that finds the limit of a request with a few look-ups.
 ///
 /// It follows the rules of envoyproxy/ratelimit. Each entry of the request goes one level down. It takes the descriptor
@@ -58,6 +60,11 @@ public struct DescriptorTree: Sendable {
         }
         self.children = children
         self.patterns = patterns
+    }
+
+    /// Whether it was made of a copy of this domain. Equal domains will not do: equal strings may be different keys.
+    func isMade(of domain: Domain) -> Bool {
+        counting == domain.counting ?? .standard && descriptors.sharesMemory(with: domain.descriptors)
     }
 
     /// The limit for a request with these entries; nil if it has none.

@@ -4,8 +4,14 @@ public import MillraceLimiterCore
 public final class DomainIndex: RuleIndex {
     fileprivate let trees: [String: DescriptorTree]
 
-    public init(_ domains: [Domain]) {
-        trees = Dictionary(domains.map { ($0.name, DescriptorTree($0)) }) { first, _ in first }
+    public convenience init(_ domains: [Domain]) { self.init(domains, after: nil) }
+
+    /// Keeps the trees of the domains that are the same in an `earlier` directory.
+    package init(_ domains: [Domain], after earlier: RuleDirectory?) {
+        func tree(of domain: Domain) -> DescriptorTree {
+            earlier?.domain(named: domain.name).flatMap { $0.isMade(of: domain) ? $0 : nil } ?? DescriptorTree(domain)
+        }
+        trees = Dictionary(domains.map { ($0.name, tree(of: $0)) }) { first, _ in first }
     }
 
     public func takesTokensBack(ruleNamed name: String) -> Bool { name.hasPrefix(Domain.ruleNamePrefix) }

@@ -49,7 +49,7 @@ package struct AccountTable: ~Copyable {
             guard old.keepsOneWindow != newValue.keepsOneWindow else { return }
             retention = Retention()
             precedents.forget(in: &books.store.keys)
-            retention.follow(&books, afterOneWindow: true)
+            retention.follow(books.rules.policies.keys(), &books, afterOneWindow: true)
         }
     }
 
@@ -57,10 +57,10 @@ package struct AccountTable: ~Copyable {
     package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
         books.now.hash = hash
         precedents.forget(in: &books.store.keys)
-        books.rules.follow(rules.map(\.rule), at: books.now)
+        let changed: [UInt64] = books.rules.follow(rules, at: books.now)
         chores.follow(books.rules)
-        retention.follow(&books)
-        books.journal.follow(books.rules.policies.keys().map { books.rules.policies[known: $0] })
+        retention.follow(changed, &books)
+        books.journal.follow(books.rules.policies.keys { $0.journal != nil }.map { books.rules.policies[known: $0] })
     }
 
     /// Remembers earlier versions of rules, so that an erasure finds all counters of a key.

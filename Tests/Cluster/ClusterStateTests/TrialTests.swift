@@ -53,7 +53,10 @@ import Testing
     @Test("Slots have no shadow mode and no trials, but stored rules of that kind block nothing")
     func slots() throws {
         func refusal(_ changes: RuleChange..., to rules: Rule...) -> String {
-            IneffectiveRules.refusal(of: changes, to: rules) ?? ""
+            let current: [VersionedRule] = rules.sorted { $0.name < $1.name }.map {
+                VersionedRule(rule: $0, version: 1)
+            }
+            return IneffectiveRules.refusal(of: changes, to: current) ?? ""
         }
         let (rate, trial) = (try rule("api"), try rule("next", tries: "api"))
         let slots = try Rule(name: "api", limit: .unlimited).limiting(to: Concurrency(slots: 1))

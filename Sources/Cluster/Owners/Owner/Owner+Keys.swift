@@ -18,7 +18,7 @@ extension Owner {
 
     /// Takes the rules in force, after the entry that changed them.
     public mutating func follow(_ directory: RuleDirectory) {
-        rules = RulesInForce(directory, after: rules)
+        rules.follow(directory)
         unsearched = served
         if unsearched == 0 { rules.forgetNewRates() }
     }

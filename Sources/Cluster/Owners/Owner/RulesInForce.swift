@@ -1,3 +1,4 @@
+import MillraceBasics
 import MillraceClusterState
 import MillraceLimiterCore
 
@@ -14,6 +15,8 @@ struct RulesInForce: Sendable {
         var hasNewRate: Bool = false
         /// Whether the rule has moved to the log, so that no owner serves it.
         var isInLog: Bool = false
+        /// The keys with overrides, in the rule's order.
+        var overridden: [(range: RangeID, id: BucketID)] = []
     }
 
     /// By ``LimitTag/limit``.
@@ -22,38 +25,71 @@ struct RulesInForce: Sendable {
     private var deleted: [UInt64: Rates] = [:]
     private var overrides: [BucketID: (terms: BucketTerms, since: UInt64)] = [:]
     private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
+    /// The directory that all this was made of.
+    private var directory: RuleDirectory?
 
     private static let maximumDeleted: Int = 4_096
 
     init() {}
 
-    init(_ directory: RuleDirectory, after earlier: RulesInForce) {
-        for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
-            var rates = Rates(version: versioned.version, differ: versioned.rule.plans.contains { $0.limit != nil })
-            let known: Rates? = earlier.rules[LimitTag.limit(ofRule: hash)]
-            (rates.hasNewRate, rates.isInLog) = (known?.hasNewRate == true, versioned.isInLog)
-            let former: Rates? = known ?? earlier.deleted[LimitTag.limit(ofRule: hash)]
-            for (place, tier) in directory.policies[index].tiers.enumerated() {
-                let terms: BucketTerms? = tier.limit.map { _ in directory.terms(ofRule: index, tier: place) }
-                let last: BucketTerms? = terms ?? former?.plans[tier.id.number]?.last
-                let since: UInt64? = former?.plans[tier.id.number].flatMap {
-                    $0.last.hasRate(of: last) ? $0.since : nil
-                }
-                rates.plans[tier.id.number] = (terms, last, tier.isUnlimited, since ?? versioned.version)
-                if place > 0, terms != nil, known?.plans[tier.id.number]?.terms == nil { rates.hasNewRate = true }
-            }
-            rules[LimitTag.limit(ofRule: hash)] = rates
-            for override in versioned.rule.overrides {
+    /// Takes the rules of a new directory. Its work is with those that differ from the last one's.
+    mutating func follow(_ new: RuleDirectory) {
+        let differences: [RuleDifference] = RuleDifference.all(from: directory?.rules ?? [], to: new.rules)
+        let (oldHashes, hashes): ([UInt64], [UInt64]) = (directory?.ruleHashes ?? [], new.ruleHashes)
+        let old: [UInt64] = differences.compactMap(\.old).map { LimitTag.limit(ofRule: oldHashes[$0]) }
+        var fresh: [(limit: UInt64, rates: Rates)] = []
+        var freshOverrides: [BucketID: (terms: BucketTerms, since: UInt64)] = [:]
+        for index in differences.compactMap(\.new) {
+            let limit: UInt64 = LimitTag.limit(ofRule: hashes[index])
+            var rates: Rates = rates(ofRule: index, in: new, limit: limit)
+            for override in new.rules[index].rule.overrides {
                 let key = Array(override.key.utf8)
-                let bucket = directory.rate(ofRule: index, tier: 0, key: key)
-                let id = directory.identity(of: bucket, key: key.span.bytes).id
-                let isSame: Bool = (earlier.overrides[id]?.terms).hasRate(of: bucket.terms)
-                overrides[id] = (bucket.terms, isSame ? earlier.overrides[id]!.since : versioned.version)
-                overridden[bucket.range.index].append(id)
+                let bucket = new.rate(ofRule: index, tier: 0, key: key)
+                let id = new.identity(of: bucket, key: key.span.bytes).id
+                let isSame: Bool = (overrides[id]?.terms).hasRate(of: bucket.terms)
+                freshOverrides[id] = (bucket.terms, isSame ? overrides[id]!.since : rates.version)
+                rates.overridden.append((bucket.range, id))
+            }
+            fresh.append((limit, rates))
+        }
+        let touchesOverrides: Bool = !freshOverrides.isEmpty || old.contains { rules[$0]?.overridden.isEmpty == false }
+        if deleted.count >= RulesInForce.maximumDeleted { deleted = [:] }
+        for limit in old {
+            guard var rates = rules.removeValue(forKey: limit) else { continue }
+            for key in rates.overridden.takeAll() { overrides[key.id] = nil }
+            deleted[limit] = rates
+        }
+        for (limit, rates) in fresh { (rules[limit], deleted[limit]) = (rates, nil) }
+        overrides.merge(freshOverrides) { $1 }
+        directory = new
+        if touchesOverrides { listOverridden(ofRules: hashes) }
+    }
+
+    /// The rates of a directory's rule, which follow those that it has had so far.
+    private func rates(ofRule index: Int, in directory: RuleDirectory, limit: UInt64) -> Rates {
+        let versioned: VersionedRule = directory.rules[index]
+        var rates = Rates(version: versioned.version, differ: versioned.rule.plans.contains { $0.limit != nil })
+        let known: Rates? = rules[limit]
+        (rates.hasNewRate, rates.isInLog) = (known?.hasNewRate == true, versioned.isInLog)
+        let former: Rates? = known ?? deleted[limit]
+        for (place, tier) in directory.policies[index].tiers.enumerated() {
+            let terms: BucketTerms? = tier.limit.map { _ in directory.terms(ofRule: index, tier: place) }
+            let last: BucketTerms? = terms ?? former?.plans[tier.id.number]?.last
+            let since: UInt64? = former?.plans[tier.id.number].flatMap { $0.last.hasRate(of: last) ? $0.since : nil }
+            rates.plans[tier.id.number] = (terms, last, tier.isUnlimited, since ?? versioned.version)
+            if place > 0, terms != nil, known?.plans[tier.id.number]?.terms == nil { rates.hasNewRate = true }
+        }
+        return rates
+    }
+
+    /// Sorts the keys with overrides into their ranges, in the order of their rules.
+    private mutating func listOverridden(ofRules hashes: [UInt64]) {
+        overridden = [[BucketID]](repeating: [], count: RangeID.count)
+        for hash in hashes {
+            for key in rules[LimitTag.limit(ofRule: hash)]?.overridden ?? [] {
+                overridden[key.range.index].append(key.id)
             }
         }
-        let older: [UInt64: Rates] = earlier.deleted.count < RulesInForce.maximumDeleted ? earlier.deleted : [:]
-        deleted = older.merging(earlier.rules) { $1 }.filter { rules[$0.key] == nil }
     }
 
     /// Whether a request names the version of its rule that is in force after the entry `applied`. Requests for a

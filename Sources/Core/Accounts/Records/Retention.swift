@@ -42,16 +42,16 @@ struct Retention: Sendable {
         series[rule]?.first { $0.counter == counter }.map { max($0.floor, now - $0.span) } ?? now
     }
 
-    /// Takes the rules in force, and begins a review if one of them keeps more. `afterOneWindow` says that the log has
-    /// kept only each last window until now.
-    mutating func follow(_ books: inout Books, afterOneWindow: Bool = false) {
+    /// Takes the rules in force, and begins a review if one of the `changed` ones keeps more. `afterOneWindow` says
+    /// that the log has kept only each last window until now.
+    mutating func follow(_ changed: [UInt64], _ books: inout Books, afterOneWindow: Bool = false) {
         guard !books.now.semantics.keepsOneWindow else { return }
         let (policies, now): (WorkTable<UInt64, AccountPolicy>, Int64) = (books.rules.policies, books.now.time)
         var begins: Bool = false
-        for (rule, all) in series where policies[rule] == nil {
+        for (rule, all) in series where policies[rule] == nil && all.contains(where: { $0.wantedSpan != $0.span }) {
             series[rule] = all.map { Series(counter: $0.counter, span: $0.span, wantedSpan: $0.span, floor: $0.floor) }
         }
-        for rule in policies.keys() {
+        for rule in changed {
             let (policy, known): (AccountPolicy, [Series]?) = (policies[known: rule], series[rule])
             var all: [Series] = []
             for (period, span) in zip(policy.periods, policy.spans) where !period.isSliding {

@@ -36,8 +36,11 @@ package struct RuleHomes: Sendable {
     }
 
     /// Forgets the rules that are gone, and whose buckets have refilled.
-    package mutating func keep(only rules: Set<UInt64>) {
-        homes = homes.filter { $0.key == RuleHomes.ownLimits || rules.contains($0.key) }
+    package mutating func keep(only rules: [UInt64]) {
+        var kept = WorkTable<UInt64, Int>()
+        for rule in rules + [RuleHomes.ownLimits] where homes[rule] != nil { kept.add(1, to: rule) }
+        guard kept.count < homes.count else { return }
+        homes = homes.filter { kept[$0.key] != nil }
         moving.removeAll { homes[$0] == nil }
     }
 

@@ -53,7 +53,7 @@ extension RuleDirectory {
 extension [VersionedRule] {
     /// Whether a rule counts by fingerprints. A trial gets the keys of the rule that it tries. These must be sorted.
     package func hasSecretKeys(_ rule: Rule) -> Bool {
-        (rule.tries.flatMap(place(ofRule:)).map { self[$0].rule } ?? rule).hasSecretKeys
+        rule.tries.flatMap(place(ofRule:)).map { self[$0].rule.hasSecretKeys } ?? rule.hasSecretKeys
     }
 }
 

@@ -159,7 +159,7 @@ extension RuleDirectory {
         var template: Int = index
         let (range, id) = KeyedHash.bucket(compiled[index].prefix, key: key, identity: (0, 0)) { keyHash in
             if let override = overrides[index][keyHash], key.hasSameBytes(as: override.key) {
-                template = override.template
+                template = Int(compiled[index].others.lowerBound) + override.template
             }
             return 0
         }

@@ -1,3 +1,5 @@
+import MillraceBasics
+
 /// All rules, in a form that finds a request's bucket in one pass over its key. It is immutable, and a new one is made
 /// when rules change.
 public final class RuleDirectory: Sendable {
@@ -7,23 +9,25 @@ public final class RuleDirectory: Sendable {
         /// The keyed hash of the name, as in ``RequestedBucket/ruleHash``.
         var seed: UInt64
         /// Where the name lies in ``names``.
-        var nameStart: Int32
+        var nameStart: Int32 = 0
         var nameCount: Int32
         /// The hash's state after the rule's name.
         var prefix: SipState
         var version: UInt64
         var hasOverrides: Bool
         var isInLog: Bool
-        var hasSecretKeys: Bool
+        var hasSecretKeys: Bool = false
         var takesTokens: Bool
         var staysWithOwners: Bool
         /// The index of this rule's trial rule; -1 if there is none.
         var trial: Int32 = -1
         /// The index of its account in ``templates``, which its plans' rates follow; -1 if it has no accounts.
         var account: Int32 = -1
+        /// Where its ``CompiledRule/otherTemplates`` lie in ``templates``.
+        var others: Range<Int32> = 0..<0
     }
 
-    /// A key's own limit, by the keyed hash of the key. `template` is an index into ``templates``.
+    /// A key's own limit, by the keyed hash of the key. `template` counts from the first of ``Compiled/others``.
     typealias Overrides = [UInt64: (key: [UInt8], template: Int)]
 
     /// What is different for each key. It fits into registers, which a whole ``RequestedBucket`` does not.
@@ -63,51 +67,43 @@ public final class RuleDirectory: Sendable {
     /// The display name for all earlier versions of rules in statistics.
     public static let earlierVersionName = "(an earlier version)"
 
-    public init(rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil) {
-        ruleIndex = index
-        self.hash = hash
-        self.drift = drift
-        self.rules = rules.sorted { $0.rule.name < $1.rule.name }
-        remembersVersions = rules.contains { $0.previous.contains { $0.refilled > .never } }
-        policies = self.rules.map { AccountPolicy($0.rule) }
-        var compiled: [Compiled] = []
-        var overrides: [Overrides] = []
-        var names: [UInt8] = []
-        var templates = self.rules.enumerated().map {
-            RuleDirectory.template(of: $1, at: $0, limit: $1.rule.limit, hash)
+    public convenience init(rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil) {
+        self.init(rules: rules, hash: hash, drift: drift, index: index, after: nil)
+    }
+
+    /// Compiles only the rules that differ from those of an `earlier` directory. The result does not depend on it.
+    package init(
+        rules given: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)?,
+        after earlier: RuleDirectory?
+    ) {
+        let isSorted: Bool = given.indices.dropFirst().allSatisfy { given[$0 - 1].rule.name <= given[$0].rule.name }
+        let rules: [VersionedRule] = isSorted ? given : given.sorted { $0.rule.name < $1.rule.name }
+        (self.rules, self.hash, self.drift, ruleIndex) = (rules, hash, drift, index)
+        remembersVersions = rules.indices.contains { rules[$0].previous.contains { $0.refilled > .never } }
+        let kept: [Int?]? = earlier.flatMap { $0.hash.secret == hash.secret ? $0.places(ofUnchanged: rules) : nil }
+        var (compiled, policies, overrides): ([Compiled], [AccountPolicy], [Overrides]) = ([], [], [])
+        var (templates, others, names): ([RequestedBucket], [RequestedBucket], [UInt8]) = ([], [], [])
+        rules.span.forEachInPlace { i, versioned in
+            var rule: CompiledRule = kept?[i].flatMap { earlier?.compiledRule(at: $0) } ?? CompiledRule(versioned, hash)
+            let start = Int32(rules.count + others.count)
+            rule.compiled.others = start..<start + Int32(rule.otherTemplates.count)
+            if versioned.rule.hasAccounts { rule.compiled.account = start + Int32(versioned.rule.overrides.count) }
+            (rule.compiled.nameStart, rule.compiled.trial) = (Int32(names.count), -1)
+            rule.compiled.hasSecretKeys = rules.hasSecretKeys(versioned.rule)
+            compiled.append(rule.compiled)
+            policies.append(rule.policy)
+            overrides.append(rule.overrides)
+            templates.append(rule.template)
+            others += rule.otherTemplates
+            names += versioned.rule.name.utf8
         }
-        for (i, versioned) in self.rules.enumerated() {
-            let name = Array(versioned.rule.name.utf8)
-            let seed = hash.seed(ofRule: name.span.bytes)
-            var byKey: Overrides = [:]
-            for override in versioned.rule.overrides {
-                let key = Array(override.key.utf8)
-                byKey[hash.hash(rule: seed, key: key.span.bytes)] = (key, templates.count)
-                templates.append(RuleDirectory.template(of: versioned, at: i, limit: override.limit, hash))
-            }
-            compiled.append(
-                Compiled(
-                    nameHash: RuleDirectory.nameHash(name.span.bytes), seed: seed,
-                    nameStart: Int32(names.count), nameCount: Int32(name.count),
-                    prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty,
-                    isInLog: versioned.isInLog, hasSecretKeys: self.rules.hasSecretKeys(versioned.rule),
-                    takesTokens: versioned.rule.takesTokens,
-                    staysWithOwners: versioned.rule.staysWithOwners))
-            if versioned.rule.hasAccounts {
-                compiled[i].account = Int32(templates.count)
-                templates.append(RuleDirectory.account(of: versioned.rule, policies[i], like: templates[i]))
-                for tier in policies[i].tiers {
-                    templates.append(
-                        RuleDirectory.template(of: versioned, at: i, limit: tier.limit ?? .unlimited, hash))
-                }
-            }
-            overrides.append(byKey)
-            names += name
+        templates += others
+        for i in rules.indices {
+            templates[i].ruleIndex = Int32(i)
+            for other in compiled[i].others { templates[Int(other)].ruleIndex = Int32(i) }
+            if let tried = rules[i].rule.tries, let at = rules.place(ofRule: tried) { compiled[at].trial = Int32(i) }
         }
-        for (i, versioned) in self.rules.enumerated() {
-            guard let tried = versioned.rule.tries, let at = self.rules.place(ofRule: tried) else { continue }
-            compiled[at].trial = Int32(i)
-        }
+        self.policies = policies
         self.templates = RuleDirectory.watch(templates, compiled, isRecorded: false)
         var size = 8
         while size < compiled.count * 2 { size *= 2 }
@@ -138,23 +134,22 @@ public final class RuleDirectory: Sendable {
         self.isRecorded = isRecorded
     }
 
-    /// A rule's bucket with the rule's own limit, or with that of an override.
-    private static func template(of versioned: VersionedRule, at index: Int, limit: Limit, _ hash: KeyedHash)
-        -> RequestedBucket
-    {
-        let (rule, name) = (versioned.rule, Array(versioned.rule.name.utf8))
-        // A rule is refused where its burst cannot be divided.
-        let reserve = limit.part(percent: rule.reserveForCritical) ?? 0
-        let terms = BucketTerms(limit, isExact: rule.exact, criticalReserve: reserve)
-        var bucket = RequestedBucket(id: .none, range: RangeID(0), terms: terms, burst: limit.burst)
-        bucket.maximumWait = rule.maximumWait
-        bucket.onIsolation = rule.shadow ? .allow : rule.onIsolation
-        bucket.isShadow = rule.shadow
-        bucket.ruleIndex = Int32(index)
-        bucket.ruleHash = hash.seed(ofRule: name.span.bytes)
-        bucket.ruleVersion = versioned.version
-        bucket.isInLog = versioned.isInLog
-        return bucket
+    /// For each of these rules, its place here if it is the same.
+    private func places(ofUnchanged new: [VersionedRule]) -> [Int?] {
+        var (isKept, isKnown) = ([Bool](repeating: true, count: rules.count), [Bool](repeating: true, count: new.count))
+        for difference in RuleDifference.all(from: rules, to: new) {
+            if let old = difference.old { isKept[old] = false }
+            if let new = difference.new { isKnown[new] = false }
+        }
+        var kept = rules.indices.filter { isKept[$0] }.makeIterator()
+        return isKnown.map { $0 ? kept.next() : nil }
+    }
+
+    private func compiledRule(at index: Int) -> CompiledRule {
+        let others: Range<Int32> = compiled[index].others
+        return CompiledRule(
+            compiled: compiled[index], policy: policies[index], overrides: overrides[index], template: templates[index],
+            otherTemplates: templates[Int(others.lowerBound)..<Int(others.upperBound)])
     }
 
     /// Marks the templates whose requests are reported to watchers, and those with secret keys.
@@ -278,7 +273,7 @@ public final class RuleDirectory: Sendable {
             compiled[index].prefix, key: key, identity: (compiled[index].version, variant)
         ) { keyHash in
             if hasOverrides, let override = overrides[index][keyHash], key.hasSameBytes(as: override.key) {
-                template = override.template
+                template = Int(compiled[index].others.lowerBound) + override.template
             }
             return templates[template].terms.tolerance
         }

@@ -55,11 +55,17 @@ public struct VersionedRule: Hashable, Sendable {
 extension [VersionedRule] {
     /// The index of a rule; nil if there is none of this name. The rules must be sorted by name.
     package func place(ofRule name: String) -> Int? {
+        let place: Int = self.place(forRule: name)
+        return place < count && self[place].rule.name == name ? place : nil
+    }
+
+    /// The index at which a rule of this name is, or would be inserted.
+    package func place(forRule name: String) -> Int {
         var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2
             if self[middle].rule.name < name { low = middle + 1 } else { high = middle }
         }
-        return low < count && self[low].rule.name == name ? low : nil
+        return low
     }
 }

@@ -53,19 +53,16 @@ public struct DecisionCounts: ~Copyable {
         /// The new index of each old rule; nil if the rule is gone.
         fileprivate var places: [Int?]
         fileprivate var rowsByHash: [UInt64: Int]
+        /// Whether no rule was added or deleted.
+        fileprivate let keepsPlaces: Bool
 
         /// Maps the rules of `old` to those of `new`.
         public init(from old: RuleDirectory?, to new: RuleDirectory) {
             hashes = new.ruleHashes
-            places = []
-            rowsByHash = Dictionary(zip([0] + new.ruleHashes, 0...)) { first, _ in first }
-            // Both are sorted by name.
-            var next = 0
-            for versioned in old?.rules ?? [] {
-                let name = versioned.rule.name
-                while next < new.rules.count, new.rules[next].rule.name < name { next += 1 }
-                places.append(next < new.rules.count && new.rules[next].rule.name == name ? next : nil)
-            }
+            keepsPlaces = old?.ruleHashes == hashes
+            let rows = Dictionary(zip([0] + hashes, 0...)) { first, _ in first }
+            places = (old?.ruleHashes ?? []).map { rows[$0].map { $0 - 1 } }
+            rowsByHash = rows
         }
     }
 
@@ -87,6 +84,7 @@ public struct DecisionCounts: ~Copyable {
     /// The rules have changed.
     public mutating func follow(_ change: Renumbering) {
         let newLast = change.hashes.count + 1
+        guard !change.keepsPlaces || last != newLast else { return }
         let new = UnsafeMutablePointer<Row>.allocate(capacity: newLast + 1)
         new.initialize(repeating: Row(), count: newLast + 1)
         for (i, hash) in change.hashes.enumerated() { new[i + 1].hash = hash }
