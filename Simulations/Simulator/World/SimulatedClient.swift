@@ -220,12 +220,12 @@ extension SimulatedCluster {
         }
         guard !clients.isEmpty else { return }
         var messages = there.outputs.clientMessages
-        if !there.outputs.clientRules.isEmpty || !there.outputs.blockedKeys.isEmpty || there.outputs.sendsGoodbye {
+        if there.outputs.clientRules != nil || !there.outputs.blockedKeys.isEmpty || there.outputs.sendsGoodbye {
             for client in clients {
                 guard let connection = client.process?.connection, connection.node == node,
                     connection.incarnation == there.incarnation
                 else { continue }
-                messages += there.outputs.clientRules.map { (connection.id, .rules($0)) }
+                messages += (there.outputs.clientRules?.makeMessages() ?? []).map { (connection.id, $0) }
                 messages += there.outputs.blockedKeys.map { (connection.id, .keyBlocked($0)) }
                 if there.outputs.sendsGoodbye { messages.append((connection.id, .goodbye)) }
             }

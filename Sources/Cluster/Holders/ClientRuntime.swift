@@ -142,7 +142,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             holder.setDrift(drift)
             let new = RuleDirectory(
                 rules: whole.rules, hash: KeyedHash(secret: (whole.cluster.secretHigh, whole.cluster.secretLow)),
-                drift: drift)
+                drift: drift, index: nil, after: directory)
             holder.directory = new
             outputs.directory = new
         }

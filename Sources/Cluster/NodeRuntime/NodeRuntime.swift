@@ -186,7 +186,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Sends the rules to a new client. There are none before the cluster has been formed.
     public mutating func clientConnected(_ client: ClientID) {
-        outputs.clientMessages += replica.makeClientRules().map { (client, .rules($0)) }
+        let messages: [ClientMessage] = replica.forClients(replica.state.housedRules)?.makeMessages() ?? []
+        outputs.clientMessages += messages.map { (client, $0) }
     }
 
     /// Records that a client is gone. Its callers no longer wait for slots.
@@ -659,14 +660,14 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func renewDirectory() {
-        guard let new = replica.makeDirectory() else { return }
+        guard let new = replica.makeDirectory(after: holder.directory) else { return }
         slots.rulesChanged(drift: new.drift)
         holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
         holder.directory = new
         owner.follow(new)
         accounts.shareBudget(with: &owner, in: replica)
         outputs.directory = new
-        outputs.clientRules = replica.makeClientRules()
+        outputs.clientRules = replica.forClients(new.rules)
     }
 
     /// Handles the rules that calls have moved to the log (design, "The move").

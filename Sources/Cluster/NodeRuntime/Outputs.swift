@@ -135,7 +135,7 @@ public struct Outputs: Sendable {
     /// Messages to send now to embedded clients, in this order, if they are still connected.
     public var clientMessages: [(to: ClientID, message: ClientMessage)] = []
     /// The changed rules, to send now to all connected clients.
-    public var clientRules: [ClientRules] = []
+    public var clientRules: RulesForClients?
     /// Whether to tell all connected clients to go to another node.
     public var sendsGoodbye = false
     /// Admissions of clients' requests from this node's allowances, if ``NodeRuntime/traceAdmissions()`` was called.
@@ -179,7 +179,7 @@ public struct Outputs: Sendable {
         admissions.clear()
         lentAllowances.clear()
         clientMessages.clear()
-        clientRules.clear()
+        clientRules = nil
         sendsGoodbye = false
         clientAdmissions.clear()
         passedOn.clear()

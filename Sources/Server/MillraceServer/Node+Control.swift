@@ -160,12 +160,10 @@ extension Node: NodeControl {
 
     public func rulesInLog() async -> [String: String] {
         let names: [String] = await rules().map(\.rule.name)
-        let reasons: [String: String]? = try? await driver.withRuntime { runtime, _ in
-            var reasons: [String: String] = [:]
-            for name in names { reasons[name] = runtime.home(ofRule: name)?.text }
-            return reasons
-        }
-        return reasons ?? [:]
+        let causes = try? await driver.withRuntime { runtime, _ in names.map { runtime.home(ofRule: $0) } }
+        var reasons: [String: String] = [:]
+        for (name, cause) in zip(names, causes ?? []) { reasons[name] = cause?.text }
+        return reasons
     }
 
     public func catchUp() async -> Bool {

@@ -96,18 +96,17 @@ struct Replica: ~Copyable {
     /// The id of this process's request with this number.
     func request(_ number: UInt64) -> RequestID { RequestID(incarnation: configuration.incarnation, number: number) }
 
-    /// The rules in force; nil unless nodes serve.
-    func makeDirectory() -> RuleDirectory? {
+    /// The rules in force; nil unless nodes serve. It reuses what has not changed since an `earlier` directory.
+    func makeDirectory(after earlier: RuleDirectory?) -> RuleDirectory? {
         guard let genesis = servedGenesis else { return nil }
         return RuleDirectory(
             rules: state.housedRules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
-            drift: genesis.parameters.drift, index: DomainIndex(state.domains))
+            drift: genesis.parameters.drift, index: DomainIndex(state.domains, after: earlier), after: earlier)
     }
 
-    /// The same as messages to clients; none unless nodes serve.
-    func makeClientRules() -> [ClientRules] {
-        guard let genesis = servedGenesis else { return [] }
-        return ClientRules.parts(of: state.housedRules, genesis: genesis, version: state.applied, node: processID)
+    /// The rules in force, given with their homes, as clients get them; nil unless nodes serve.
+    func forClients(_ rules: [VersionedRule]) -> RulesForClients? {
+        servedGenesis.map { RulesForClients(rules: rules, genesis: $0, version: state.applied, node: processID) }
     }
 
     /// The account of a key, at the time that this node's own wall clock shows.

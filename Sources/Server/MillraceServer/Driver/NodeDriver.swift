@@ -462,7 +462,8 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func sendToClients(_ outputs: Outputs) {
-        var toAll: [ClientMessage] = outputs.clientRules.map { .rules($0) }
+        var toAll: [ClientMessage] = []
+        if let rules = outputs.clientRules, !transport.clientIDs.isEmpty { toAll = rules.makeMessages() }
         for request in outputs.blockedKeys { toAll.append(.keyBlocked(request)) }
         if outputs.sendsGoodbye { toAll.append(.goodbye) }
         guard !outputs.clientMessages.isEmpty || !toAll.isEmpty else { return }
