@@ -28,6 +28,8 @@ package enum Profile: String, CaseIterable, Sendable {
     /// The largest and smallest possible limits, outages of minutes, and embedded clients that lie. Faults last fifty
     /// times as long.
     case extremes
+    /// Deciding takes time, and one rule gets up to a hundred times the callers that keep the cluster busy.
+    case overload
     /// Clocks that are worse than the promise allows. These runs are labelled and judged by a weaker bound.
     case beyond
 
@@ -39,7 +41,7 @@ package enum Profile: String, CaseIterable, Sendable {
     /// Faults with their weights.
     private var kinds: [(Fault.Kind, Int)] {
         switch self {
-        case .calm, .elections, .takeovers, .extremes: []
+        case .calm, .elections, .takeovers, .extremes, .overload: []
         case .lossy: [(.storm, 4), (.slowLinks, 3), (.oneWay, 1)]
         case .split: [(.isolate, 4), (.split, 3), (.oneWay, 3), (.cutFromLog, 4), (.campaign, 1)]
         case .disk:
@@ -82,6 +84,7 @@ package enum Profile: String, CaseIterable, Sendable {
     package func schedule(
         seed: UInt64, nodes: Int? = nil, seconds: Int64 = 6, workload: Workload? = nil
     ) -> Schedule {
+        guard self != .overload else { return Flood.schedule(seed: seed, nodes: nodes, seconds: seconds) }
         var schedule =
             switch self {
             case .elections: Elections.schedule(seed: seed, nodes: nodes, seconds: seconds, workload: workload)

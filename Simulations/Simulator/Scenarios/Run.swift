@@ -26,6 +26,10 @@ package struct Run: Sendable {
     package static func run(_ schedule: Schedule, keepsTrace: Bool = false, keepsRequests: Bool = false) throws
         -> Result
     {
+        if let flood = schedule.conditions.flood {
+            var run = try FloodRun(schedule, flood, keepsTrace: keepsTrace)
+            return run.run()
+        }
         let cluster = try Run.cluster(schedule, keepsTrace: keepsTrace, keepsRequests: keepsRequests)
         let drift = max(
             schedule.conditions.drift,

@@ -33,7 +33,8 @@ package struct Sweep: Sendable {
 
     /// The rare paths that a long enough sweep of this profile must have taken.
     package static func required(_ profile: Profile) -> [Marks.Mark] {
-        [.memberLeft, .memberJoined, .diskReplaced] + [.quotaAllowance, .keyChanged, .ruleMoved, .loanOfLog, .undone]
+        guard profile != .overload else { return typical(of: profile) }
+        return [.memberLeft, .memberJoined, .diskReplaced] + [.quotaAllowance, .keyChanged, .ruleMoved, .loanOfLog, .undone]
             + (profile == .beyond ? [] : [.audited, .cleanStop, .quotaWindow, .quotasAudited])
             + (profile == .calm ? [] : [.majorityJumped])
             + typical(of: profile)
@@ -67,6 +68,7 @@ package struct Sweep: Sendable {
                 .crashWithCoversInFlight, .crashWithWaitersAtOwner, .zombie, .handOver, .ruleChange, .denied, .delayed,
                 .keyRefused, .repeatedReport,
             ]
+        case .overload: [.election, .crashOfLeader, .overloaded]
         case .beyond: []
         }
     }

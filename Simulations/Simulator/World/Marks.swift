@@ -54,6 +54,8 @@ package struct Marks: Sendable {
         case slotKeptByNode, slotKeptByClient
         /// A node received forged reports from a client and survived.
         case forgedReport
+        /// A node has refused a call at its door.
+        case overloaded
     }
 
     package private(set) var counts: [Int] = Array(repeating: 0, count: Mark.allCases.count)

@@ -59,6 +59,8 @@ extension Schedule {
         package var timingPercent: Int64 = 100
         /// How many misses a second a node needs to get all ranges; nil for the default, which few workloads reach.
         package var minimumMissesOfSoleOwner: UInt32?
+        /// If it is set, deciding takes time, and this is the whole load.
+        package var flood: Flood?
 
         package init() {}
 

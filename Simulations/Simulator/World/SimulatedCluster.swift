@@ -20,6 +20,8 @@ package final class SimulatedCluster {
         indirect case encoded(StateImage, node: Int, incarnation: UInt64)
         indirect case saved(Snapshot, node: Int, incarnation: UInt64)
         indirect case release([Outgoing], node: Int, incarnation: UInt64)
+        /// The node has asked to go on with its work.
+        case moreWork(node: Int, incarnation: UInt64)
         case action((SimulatedCluster) -> Void)
     }
 
@@ -52,6 +54,8 @@ package final class SimulatedCluster {
     package let parameters: ClusterParameters
     let timing: NodeConfiguration.Timing
     package let seed: UInt64
+    /// Whether nodes are busy for a ``WorkTime`` after each event.
+    private let isWorkTimed: Bool
     @exclusivity(unchecked) package private(set) var time: Int64 = 0
     @exclusivity(unchecked) package private(set) var nodes: [SimulatedNode] = []
     @exclusivity(unchecked) var books = Books()
@@ -133,6 +137,7 @@ package final class SimulatedCluster {
         self.seed = seed
         self.options = options
         parameters = options.parameters
+        isWorkTimed = options.conditions.flood != nil
         timing = NodeConfiguration.Timing(percent: options.conditions.timingPercent)
         network = Network(nodes: options.nodes, options.conditions)
         draws = Draws(seed: seed)
@@ -259,6 +264,12 @@ package final class SimulatedCluster {
                 return
             }
             for next in messages { send(next.message, from: i, to: Int(next.to.rawValue) - 1) }
+        case .moreWork(let i, let incarnation):
+            guard let process = nodes[i].process, process.incarnation == incarnation, !isPaused(i, event) else {
+                return
+            }
+            process.hasMoreWork = false
+            act(i) { _, _ in }
         case .action(let action):
             action(self)
         }
@@ -301,6 +312,11 @@ package final class SimulatedCluster {
         if let early {
             process.outputs.writes.insert(contentsOf: early.writes, at: 0)
             process.outputs.messages.insert(contentsOf: early.messages, at: 0)
+        }
+        if isWorkTimed { nodes[i].pausedUntil = max(time, nodes[i].pausedUntil) + WorkTime.of(process.outputs) }
+        if process.outputs.hasMoreWork, !process.hasMoreWork {
+            process.hasMoreWork = true
+            push(.moreWork(node: i, incarnation: process.incarnation), at: time)
         }
         carryOut(of: i, process)
         process.isCarryingOut = false

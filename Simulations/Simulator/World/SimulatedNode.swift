@@ -21,6 +21,8 @@ package final class SimulatedNode {
         @exclusivity(unchecked) var isCarryingOut = false
         /// The ticks that have passed while the process was resting, and that it has not counted yet.
         @exclusivity(unchecked) var passedTicks = 0
+        /// Whether an event for its further work is due.
+        var hasMoreWork: Bool = false
         /// It has given up the later turns, because it stops.
         var lastTurn: ClockTime = .distantFuture
 

@@ -27,6 +27,7 @@ package struct Mutant: Sendable {
     /// All of them, in the order in which they are hunted.
     package static let all: [Mutant] = [
         raft, coordination, limiter, node, slots, charges, keys, quotas, loggedRates, model, customers, ledger,
+        overload,
     ]
     .flatMap { $0 }
 }

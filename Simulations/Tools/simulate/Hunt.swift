@@ -58,6 +58,7 @@ enum Hunt {
             case "quotas": [.clock, .all, .calm, .lossy, .clients, .split, .disk]
             case "slots": [.lossy, .all, .disk, .clients, .clock, .split]
             case "rates": [.all, .disk, .clients, .takeovers, .clock, .split]
+            case "overload": [.overload]
             case "charges": [.all, .split, .disk, .raft, .clock]
             default: [.all, .takeovers, .split, .disk, .takeovers, .all, .clock, .takeovers, .lossy, .raft]
             }

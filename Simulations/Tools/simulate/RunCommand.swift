@@ -8,8 +8,8 @@ import MillraceWorkloadFiles
 struct Choice: ParsableArguments {
     @Option(
         help: """
-            The faults: calm, lossy, split, disk, clock, raft, elections, takeovers, clients, all, extremes; beyond: what is not \
-            promised. By default, the workload file's, or all.
+            The faults: calm, lossy, split, disk, clock, raft, elections, takeovers, clients, all, extremes, overload; \
+            beyond: what is not promised. By default, the workload file's, or all.
             """)
     var profile: String?
 
@@ -34,6 +34,9 @@ struct Choice: ParsableArguments {
             throw ValidationError(
                 "there is no profile '\(profile)': choose one of \(Profile.allCases.map(\.rawValue).joined(separator: ", "))"
             )
+        }
+        guard profile != Profile.overload.rawValue || workload == nil else {
+            throw ValidationError("the profile 'overload' brings its own load: omit --workload")
         }
         if let nodes, nodes != 3, nodes != 5 { throw ValidationError("a cluster has 3 or 5 nodes, not \(nodes)") }
         if let seconds, !(1...3600).contains(seconds) {

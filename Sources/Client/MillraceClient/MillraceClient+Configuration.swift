@@ -21,7 +21,7 @@ extension MillraceClient {
         public var capacity = 65_536
         /// How long a request waits for the cluster's answer before the rule's `onIsolation` decides.
         public var requestTimeout: Duration = .milliseconds(1_250)
-        /// How long the first requests wait for a connection before they fail.
+        /// How long the first requests wait for a connection before they fail. Later ones fail at once.
         public var startTimeout: Duration = .seconds(5)
         /// The maximum number of open reservations.
         public var maximumReservations = 65_536

@@ -28,8 +28,9 @@ extension MillraceClient {
             case isolated
             /// No answer came in time. The tokens may have been spent. With an idempotency key, they come back.
             case timeout
-            /// Too many requests are waiting, in this process or at the node, or the cluster has a
-            /// ``MillraceClient/Decision/shortage``.
+            /// The rule has more requests than the cluster can decide, or the cluster has a
+            /// ``MillraceClient/Decision/shortage``. Nothing has counted. A flood can cause this, so do not let the
+            /// request pass.
             case overloaded
         }
 
@@ -96,7 +97,7 @@ extension MillraceClient {
                 switch core.cause {
                 case .timeout: .unavailable(.timeout)
                 case .overloaded, .journalFull, .idsFull: .unavailable(.overloaded)
-                case .isolated, .starting, .notUpgraded, nil: .unavailable(.isolated)
+                case .isolated, .paused, .starting, .notUpgraded, nil: .unavailable(.isolated)
                 }
             }
         }

@@ -82,18 +82,19 @@ extension MillraceClient {
         bucket.isAccount && bucket.onIsolation == .deny && lookup.directory?.staysWithOwners(bucket) == false
     }
 
-    /// A new id for an acquire under a meter; nil for any other. A call that may pass without the cluster gets none,
-    /// since it would wait for a node.
+    /// A new id for an acquire under a meter or a very slow rate; nil for any other. A call that may pass without the
+    /// cluster gets none, since it would wait for a node.
     func automaticID(for permits: [JointCall.Permit]) throws(MillraceClientError) -> CallIdentity? {
-        guard permits.contains(where: { $0.cost > 0 && $0.bucket.isAccount && $0.bucket.onIsolation == .deny }),
-            lookup.directory?.isMetered(permits) == true
-        else { return nil }
+        let mayUseOne: Bool = permits.contains {
+            $0.cost > 0 && ($0.bucket.isAccount || $0.bucket.terms.hasRareTokens) && $0.bucket.onIsolation == .deny
+        }
+        guard mayUseOne, lookup.directory?.usesAutomaticIDs(permits) == true else { return nil }
         return try CallIdentity()
     }
 
     /// Whether a call that may be undone should have an id: a quota counts it, or it needs the log anyway.
     package func isWorthUndoing(_ permits: [Permit]) async throws -> Bool {
-        if lookup.directory == nil { try await waitUntilReady() }
+        if lookup.directory == nil { try await waitForFirstRules() }
         return permits.contains { permit in
             guard let (bucket, _) = lookup.bucket(rule: permit.rule, key: permit.key) else { return false }
             if permits.count > 1, bucket.onIsolation == .deny, !bucket.isShadow { return true }

@@ -114,7 +114,7 @@ extension MillraceClient {
     /// The same for the changes of several keys.
     @discardableResult
     func send(_ changes: [KeyChange], plan: String? = nil, id: CallIdentity?) async throws -> KeyAnswer {
-        if lookup.directory == nil { try await waitUntilReady() }
+        if lookup.directory == nil { try await waitForFirstRules() }
         let request = KeyRequest(together: try changes.map { try self.request(for: $0, plan: plan) })
         if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
         let span = ClientSpan(request)

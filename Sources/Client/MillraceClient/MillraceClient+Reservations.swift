@@ -110,7 +110,7 @@ extension MillraceClient {
             let call: Call = plain.invoked(under: identity)
             let made = SentReservation(call: call, name: identity?.text, answer: try await submit(call))
             let cause: MillraceLimiterCore.Decision.Cause? = made.answer.decision.cause
-            return [.notUpgraded, .overloaded, .idsFull].contains(cause) ? .notTaken(made) : .answered(made)
+            return [.notUpgraded, .idsFull].contains(cause) ? .notTaken(made) : .answered(made)
         }
         let (call, answer): (Call, Call.Answer) = (sent.call, sent.answer)
         try validate(answer, about: permits, foundAs: wanted)

@@ -59,7 +59,7 @@ extension MillraceClient {
     private func take(_ rule: String, key: String, client: String, within time: Duration) async throws
         -> SlotCache.Lease
     {
-        if lookup.directory == nil { try await waitUntilReady() }
+        if lookup.directory == nil { try await waitForFirstRules() }
         try validate(rule, key: key)
         guard client.utf8.count <= Concurrency.maximumClientBytes else {
             throw MillraceClientError(
@@ -119,6 +119,7 @@ extension MillraceClient {
                 .noFreeSlot,
                 "all slots of '\(String(decoding: key, as: UTF8.self))' under the rule '\(rule)' are taken: try again later, or wait for longer"
             )
+        case .unavailable(.overloaded): throw MillraceClientError.tooManySlotRequests
         case .unavailable(let cause):
             throw MillraceClientError(
                 .notAvailable,
@@ -129,8 +130,8 @@ extension MillraceClient {
     func ask(_ request: SlotRequest, timeout: Int64) async throws -> SlotAnswer {
         try Task.checkCancellation()
         let number = slotWaiters.makeNumber()
-        let answer = await slotWaiters.wait(for: number) {
-            driver.submit(.ask(request, number: number, timeout: timeout))
+        let answer = await slotWaiters.wait(for: number) { [failsOpen = FailOpen.isSet] in
+            driver.submit(.ask(request, number: number, timeout: timeout, failsOpen: failsOpen))
         }
         slotWaiters.forget(number)
         guard let answer else {

@@ -32,6 +32,8 @@ public final class MillraceClient: Service {
     var waiters: Waiters<Call.Answer> { driver.waiters }
     var slotWaiters: Waiters<SlotAnswer> { driver.slotWaiters }
     private let life = Mutex(Life.made)
+    /// When a call has first waited for the rules, since the client was run.
+    private let firstWait = Mutex<ClockTime?>(nil)
     let openReservations = Atomic<Int>(0)
     let streams = OpenStreams()
 
@@ -70,6 +72,7 @@ public final class MillraceClient: Service {
         guard canRun else {
             throw MillraceClientError(.stopped, "the client has been run before: make a new one for each run")
         }
+        firstWait.withLock { $0 = nil }
         try await driver.loop.submit { self.driver.start() }.get()
         // It throws only if the task is cancelled, which ends the client just as a graceful shutdown does.
         try? await gracefulShutdown()
@@ -91,11 +94,23 @@ public final class MillraceClient: Service {
     }
 
     /// Waits until the client knows the rules, so that the first request need not wait. Throws after `startTimeout`.
-    public func waitUntilReady() async throws {
+    public func waitUntilReady() async throws { try await waitForRules(within: configuration.startTimeout.nanoseconds) }
+
+    /// The same for a call. All calls share one `startTimeout`, so an outage at the start stalls only the first ones.
+    func waitForFirstRules() async throws {
+        let now: ClockTime = SystemClock.now()
+        let since: ClockTime = firstWait.withLock { first in
+            first = first ?? now
+            return first!
+        }
+        let patience: Int64 = min(configuration.startTimeout.nanoseconds, FailOpen.isSet ? FailOpen.patience : .max)
+        try await waitForRules(within: max(0, patience - max(0, now - since)))
+    }
+
+    private func waitForRules(within time: Int64) async throws {
         guard lookup.directory == nil else { return }
         if life.withLock({ $0 == .stopped }) { throw MillraceClientError.stopped }
-        let time = TimeAmount.nanoseconds(configuration.startTimeout.nanoseconds)
-        try await driver.rules(within: time).get()
+        try await driver.rules(within: .nanoseconds(time)).get()
         try Task.checkCancellation()
         guard lookup.directory == nil else { return }
         switch life.withLock({ $0 }) {
@@ -254,7 +269,7 @@ public final class MillraceClient: Service {
     func permit(
         _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority
     ) async throws -> JointCall.Permit {
-        if lookup.directory == nil { try await waitUntilReady() }
+        if lookup.directory == nil { try await waitForFirstRules() }
         let generation: Int = lookup.generation
         guard let (found, _) = lookup.bucket(rule: rule, key: key, plan: plan) else {
             try validate(rule, key: key, plan: plan)

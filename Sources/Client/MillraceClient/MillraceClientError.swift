@@ -92,6 +92,10 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
 }
 
 extension MillraceClientError {
+    /// A flood can cause it, so nobody may take it for an outage.
+    package static let tooManySlotRequests = MillraceClientError(
+        .notAvailable, "too many requests for slots are waiting at the node: retry after a random pause")
+
     static func unknownRule(_ name: String, known: [String]) -> MillraceClientError {
         let some = known.prefix(8).joined(separator: ", ")
         return MillraceClientError(

@@ -29,7 +29,10 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
 
     private enum Verdict {
         case admitted(Admission)
+        /// An outer middleware has taken all its permits.
         case passesUncounted
+        /// The cluster cannot decide, so it would hand out no slot either.
+        case passesInOutage
         case rejected(Response)
     }
 
@@ -164,6 +167,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         switch verdict {
         case .admitted(let admission): return try await admission.serve { try await work() }
         case .passesUncounted: return try await work()
+        case .passesInOutage: return try await next(request, context)
         case .rejected(let response):
             Admission.undoAll(of: request)
             return response
@@ -183,17 +187,19 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
             labels: PermitCall.fitted(labels(request, context)))
         let decision: MillraceClient.Decision
         do {
-            decision = try await take(call)
+            decision =
+                whenUnavailable == .pass
+                ? try await FailOpen.$isSet.withValue(true) { try await take(call) } : try await take(call)
         } catch let error as MillraceClientError where error.code == .invalidKey {
             return .rejected(LimitedResponse.invalidKey())
         } catch let error as MillraceClientError where error.code == .costAboveBurst {
             return .rejected(LimitedResponse.tooCostly(permits.count == 1 ? rule : nil))
         } catch let error as MillraceClientError where error.code == .notConnected {
-            return whenUnavailable == .pass ? .passesUncounted : .rejected(LimitedResponse.unavailable(rule))
+            return whenUnavailable == .pass ? .passesInOutage : .rejected(LimitedResponse.unavailable(rule))
         }
         if case .unavailable(let reason) = decision.outcome {
             let passes: Bool = whenUnavailable == .pass && reason != .overloaded
-            return passes ? .passesUncounted : .rejected(LimitedResponse.unavailable(decision.rule))
+            return passes ? .passesInOutage : .rejected(LimitedResponse.unavailable(decision.rule))
         }
         if let counts, decision.hasOnlyRates, !counts(.ok) {
             decision.undoInBackground()

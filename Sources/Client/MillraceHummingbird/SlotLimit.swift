@@ -22,13 +22,17 @@ struct SlotLimit: Sendable {
         if Self.held.contains(subject) { return try await body() }
         let slot: MillraceClient.HeldSlot
         do {
-            slot = try await slots.takeSlot(permit.rule, key: permit.key, client: client, within: maximumWait)
+            slot = try await FailOpen.$isSet.withValue(failsOpen) {
+                try await slots.takeSlot(permit.rule, key: permit.key, client: client, within: maximumWait)
+            }
         } catch {
             let code: MillraceClientError.Code? = (error as? MillraceClientError)?.code
-            if code == .notAvailable, failsOpen { return try await body() }
+            let isUnavailable: Bool = code == .notAvailable || code == .notConnected
+            let isFlood: Bool = error as? MillraceClientError == .tooManySlotRequests
+            if isUnavailable, failsOpen, !isFlood { return try await body() }
             Admission.undoAll(of: request)
             if code == .noFreeSlot { return LimitedResponse.tooManyInProgress(permit.rule) }
-            if code == .notAvailable { return LimitedResponse.unavailable(permit.rule) }
+            if isUnavailable { return LimitedResponse.unavailable(permit.rule) }
             if code == .invalidKey { return LimitedResponse.invalidKey() }
             throw error
         }

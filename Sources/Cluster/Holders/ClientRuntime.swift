@@ -37,6 +37,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var slots = PendingSlotRequests()
     private var keyRequests = PendingKeyRequests()
     private var passed: PassedCalls
+    private var pauses: RulePauses
     /// When the last call was passed.
     private var lastPassedAt = ClockTime(ns: 0)
     /// When the client last had a node.
@@ -53,6 +54,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             .client(weight: configuration.weight), seed: seed, requestTimeout: configuration.requestTimeout,
             isolationAfter: configuration.isolation)
         passed = PassedCalls(timeout: configuration.requestTimeout)
+        pauses = RulePauses(seed: ~seed)
     }
 
     // MARK: Events
@@ -121,6 +123,9 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             }
             guard let request = try passed.receive(reply, to: number, now: now) else { return }
             holder.makeWay(for: request, store: store, now: now)
+            if case .answered(let decision, _) = reply, decision.cause == .overloaded, request.mayBeShed {
+                pauses.begin(for: request.bucket.ruleHash, now: now)
+            }
         case .slotRequest, .report, .recorded, .figures, .accountOperations, .keyRequest, .call, .release:
             throw ClientViolation("a node must not send reports to a client")
         }
@@ -156,9 +161,11 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     /// Submits a request to take, renew or give back a slot. The answer will have the same number. The request times
-    /// out after `timeout` nanoseconds.
-    public mutating func submit(_ request: SlotRequest, number: UInt64, timeout: Int64, now: ClockTime) {
-        slots.add(request, number: number, until: now + timeout)
+    /// out after `timeout` nanoseconds. A claim that `failsOpen` does not wait for the end of an outage.
+    public mutating func submit(
+        _ request: SlotRequest, number: UInt64, timeout: Int64, failsOpen: Bool = false, now: ClockTime
+    ) {
+        slots.add(request, number: number, until: now + timeout, failsOpen: failsOpen, now: now)
     }
 
     /// Records that the caller of a request for a slot is no longer waiting.
@@ -196,6 +203,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private mutating func route(
         _ request: PendingRequest, ifExpired remedy: NamedCall? = nil, sink: Int, now: ClockTime
     ) {
+        if pauses.holds(request, now: now) { return holder.turnAway(request, sink: sink, .overloaded, now: now) }
         // These calls wait until the client has a node.
         let waits: Bool =
             request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil
@@ -250,7 +258,11 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     public mutating func finish(now: ClockTime) -> ClientOutputs {
         if isTickDue {
             isTickDue = false
-            outputs.slotAnswers += slots.takeOverdue(now: now).map { ($0, nil, .unavailable(.isolated)) }
+            let isCutOff: Bool = node == nil && now - lastNodeAt > configuration.requestTimeout
+            outputs.slotAnswers += slots.takeOverdue(isCutOff: isCutOff, now: now).map {
+                ($0, nil, .unavailable(.isolated))
+            }
+            pauses.tick(now: now)
             slots.probe(now: now)
             outputs.keyAnswers += keyRequests.giveUp(now: now)
             passed.tick(now: now)
@@ -281,6 +293,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         if let goesAt, now >= goesAt || holder.hasReturnedAll { (self.goesAt, outputs.isToldToGo) = (nil, true) }
         outputs.decided = holder.takeDecided()
+        for rule in holder.takeOverloadedRules() { pauses.begin(for: rule, now: now) }
         holder.tellWatchers(on: store)
         if node != nil {
             lastNodeAt = now

@@ -194,6 +194,11 @@ public struct Holder: ~Copyable {
         if let waiting = take(call: request, sink: sink, now: now) { callers.turnAway(waiting, cause, now: now) }
     }
 
+    /// Lets `onIsolation` decide a call that has asked nobody.
+    package mutating func decideAlone(_ request: PendingRequest, sink: Int, now: ClockTime) {
+        if let waiting = take(call: request, sink: sink, now: now) { callers.decideAlone(waiting) }
+    }
+
     /// Counts a call, and returns its record. If too many requests wait, it answers the call and returns nil.
     @inline(__always)
     private mutating func take(call request: PendingRequest, sink: Int, now: ClockTime) -> WaitingRequest? {
@@ -606,6 +611,9 @@ public struct Holder: ~Copyable {
         }
     }
 
+    /// The hashes of the rules that were answered `overloaded` since the last call.
+    mutating func takeOverloadedRules() -> [UInt64] { callers.overloadedRules.takeAll() }
+
     /// A client's operations for its node, with the number of the first one. Each record must get one answer.
     mutating func takeAccountOperations() -> (first: UInt64, operations: [AccountOperation])? {
         accounts.takeOperations()
@@ -734,6 +742,14 @@ public struct Holder: ~Copyable {
     /// The number of requests that wait for an owner or for their account.
     public var waitingCount: Int {
         conversations.waitingCount + accounts.waitingCount + direct.waitingCount + callers.waitingCount
+    }
+
+    /// The number of requests that wait for the log.
+    package var waitingForLog: Int { accounts.waitingCount + direct.waitingCount }
+
+    /// The number of those that wait for an owner which seems to be alive. The others only wait for a failover.
+    package func waitingForLiveOwners(now: ClockTime) -> Int {
+        conversations.waitingCount(atOwnersHeardSince: now + -requestTimeout / 2)
     }
 
     public var counters: Counters {

@@ -17,6 +17,23 @@ extension PendingRequest {
         }
     }
 
+    /// Whether a node may refuse it for overload. What reports use or returns tokens must always pass.
+    package var mayBeShed: Bool {
+        switch joint?.kind {
+        case .acquire?, .reserve?: true
+        case .charge?, .progress?, .end?, .undo?: false
+        case nil: purpose == .take
+        }
+    }
+
+    /// Whether the log decides it, and no owner.
+    package var goesToLog: Bool {
+        isDirect || bucket.isInLog || bucket.isAccount && bucket.isOfCaller || joint?.permits.count ?? 0 > 1
+    }
+
+    /// Whether it is only under shadow rules, which never refuse a call.
+    package var isShadow: Bool { joint?.permits.allSatisfy(\.bucket.isShadow) ?? bucket.isShadow }
+
     /// Whether it may only be replayed: see ``RequestedBucket/isForRepeats``.
     var onlyRecalls: Bool {
         guard idempotencyKey != nil else { return false }

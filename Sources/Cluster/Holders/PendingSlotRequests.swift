@@ -7,6 +7,8 @@ struct PendingSlotRequests {
     private struct Entry {
         var request: SlotRequest
         var until: ClockTime
+        /// When a claim ends if the cluster is known to be out of reach.
+        var untilInOutage: ClockTime
         /// When it was sent to the present node.
         var sentAt: ClockTime?
 
@@ -26,9 +28,15 @@ struct PendingSlotRequests {
     private var nextWithoutCaller = firstWithoutCaller
     /// When an answer last showed that the node can commit.
     private var heardAt = ClockTime(ns: .min / 2)
+    /// Whether a request has timed out since then. Claims then get no time beyond their own wait, so that an outage
+    /// stalls only the first ones. Each is given back, and the answer to that shows when the outage is over.
+    private var isFailing: Bool = false
 
-    mutating func add(_ request: SlotRequest, number: UInt64, until: ClockTime) {
-        entries[number] = Entry(request: request, until: until)
+    mutating func add(_ request: SlotRequest, number: UInt64, until: ClockTime, failsOpen: Bool = false, now: ClockTime)
+    {
+        var entry = Entry(request: request, until: until, untilInOutage: until)
+        if case .take(_, _, _, _, let wait) = request { entry.untilInOutage = now + (failsOpen ? 0 : wait) }
+        entries[number] = entry
         unsent.append(number)
     }
 
@@ -40,7 +48,7 @@ struct PendingSlotRequests {
         let claims = entries.filter { $0.value.isClaim }.keys.sorted()
         for number in claims { withdraw(number, now: now) }
         unsent = entries.keys.sorted()
-        heardAt = now
+        (heardAt, isFailing) = (now, false)
         return claims
     }
 
@@ -65,7 +73,8 @@ struct PendingSlotRequests {
     /// Handles an answer. Returns the request; nil if nobody waits for the answer.
     mutating func answered(_ number: UInt64, _ answer: SlotAnswer, now: ClockTime) -> SlotRequest? {
         switch answer {
-        case .granted, .givenBack, .unknown: heardAt = now
+        case .granted, .givenBack, .unknown: (heardAt, isFailing) = (now, false)
+        case .unavailable(.timeout): isFailing = true
         case .refused, .unavailable: break
         }
         guard let entry = entries.removeValue(forKey: number), number < PendingSlotRequests.firstWithoutCaller else {
@@ -84,14 +93,15 @@ struct PendingSlotRequests {
 
     /// Gives a slot back for a caller that has gone. Nobody waits for the answer.
     mutating func giveBack(_ id: SlotID, now: ClockTime) {
-        add(.giveBack(id), number: nextWithoutCaller, until: now + PendingSlotRequests.returnTime)
+        add(.giveBack(id), number: nextWithoutCaller, until: now + PendingSlotRequests.returnTime, now: now)
         nextWithoutCaller += 1
     }
 
     /// Times out overdue requests. Returns those that have a waiting caller.
-    mutating func takeOverdue(now: ClockTime) -> [UInt64] {
+    mutating func takeOverdue(isCutOff: Bool, now: ClockTime) -> [UInt64] {
         guard !entries.isEmpty else { return [] }
-        let overdue = entries.filter { $0.value.until <= now }.keys.sorted()
+        let isOutage: Bool = isCutOff || isFailing
+        let overdue = entries.filter { $0.value.until <= now || isOutage && $0.value.untilInOutage <= now }.keys.sorted()
         for number in overdue {
             if number < PendingSlotRequests.firstWithoutCaller {
                 withdraw(number, now: now)

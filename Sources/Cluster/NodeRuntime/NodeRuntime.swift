@@ -22,10 +22,11 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     private(set) var slots: NodeSlots
     private(set) var clients = EmbeddedClients()
     private(set) var standing: NodeStanding
+    private(set) var doors: Doors
     private var intake = CallIntake()
     private var keyRequests = KeyRequests()
     private var plainLists = PlainLists()
-    private var changes = PendingChanges()
+    private var changes: PendingChanges
     private var leadership: Leadership
     private var outages: Outages
     private var outputs = Outputs()
@@ -45,7 +46,10 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             .node(ofCluster: max(1, replica.raft.voters.count, configuration.founders.count)),
             seed: seeds.next() ^ configuration.incarnation,
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
-        accounts = AccountProposer(process: replica.processID)
+        let timeouts = AccountBatcher.Timeouts(callers: configuration.timing.requestTimeout)
+        accounts = AccountProposer(process: replica.processID, timeouts: timeouts)
+        changes = PendingChanges(timeout: configuration.timing.ticks(timeouts.change))
+        doors = Doors(timeout: configuration.timing.requestTimeout)
         slots = NodeSlots(incarnation: configuration.incarnation)
         let forms: Bool = restored.isBlank && !configuration.founders.isEmpty
         standing = NodeStanding(
@@ -152,9 +156,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// caller.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
-        intake.submit(
-            requests, sink: sink, holder: &holder, owner: &owner, accounts: &accounts, replica: replica, store: store,
-            now: now)
+        arrive(requests, sink: sink, now: now)
     }
 
     /// Gives up the turns of callers that have disconnected.
@@ -178,8 +180,78 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Takes commands that are executed in one step. Their answer will have the same sink and number.
     package mutating func submit(_ commands: [PlainCommand], sink: Int, number: UInt64, now: ClockTime) {
-        plainLists.submit(
-            commands, sink: sink, number: number, replica: replica, holder: holder, into: &outputs, now: now)
+        if let step = doors.take(commands, sink: sink, number: number, now: now) { perform(step, now: now) }
+    }
+
+    // MARK: The doors
+
+    private mutating func arrive(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
+        guard !doors.admitAll(requests) else { return enter(requests, sink: sink, now: now) }
+        for step in doors.take(requests, sink: sink, now: now) { perform(step, now: now) }
+    }
+
+    private mutating func enter(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
+        guard sink != Holder.callSink else { return requests.forEach { submit(clientCall: $0, now: now) } }
+        intake.submit(
+            requests, sink: sink, holder: &holder, owner: &owner, accounts: &accounts, replica: replica, store: store,
+            now: now)
+    }
+
+    private mutating func perform(_ step: Doors.Step, now: ClockTime) {
+        switch step {
+        case .enter(.calls(let requests, let sink)): enter(requests, sink: sink, now: now)
+        case .enter(.operation(let operation, let client, let number)):
+            submit(operation, for: .client(id: client, number: number), now: now)
+        case .enter(.plain(let commands, let sink, let number)):
+            plainLists.submit(
+                commands, sink: sink, number: number, replica: replica, holder: holder, into: &outputs, now: now)
+        case .refuse(let arrival, let rule):
+            outputs.overloads.append((rule, arrival.count))
+            turnAway(arrival, .overloaded, now: now)
+        case .giveUp(let arrival): turnAway(arrival, .isolated, now: now)
+        }
+    }
+
+    private mutating func turnAway(_ arrival: Doors.Arrival, _ cause: Decision.Cause, now: ClockTime) {
+        switch arrival {
+        case .calls(let requests, let sink):
+            for request in requests {
+                if cause == .isolated || request.isShadow {
+                    holder.decideAlone(request, sink: sink, now: now)
+                } else {
+                    holder.turnAway(request, sink: sink, cause, now: now)
+                }
+            }
+        case .operation(let operation, let client, let number):
+            // Only after a timeout does a client ask `onIsolation`.
+            let outcome = AccountOutcome(cause == .isolated ? .timeout : cause, of: operation)
+            deliver(outcome, to: .client(id: client, number: number), now: now)
+        case .plain(_, let sink, let number): outputs.plainAnswers.append((sink, number, .unavailable(cause)))
+        }
+    }
+
+    /// Lets in what has waited, but drops the calls of those who have gone meanwhile.
+    private mutating func openDoors(now: ClockTime) {
+        for step in doors.open(backlogs(now: now), hasLeader: replica.raft.leader != nil, now: now) {
+            guard case .enter(.calls(let requests, let sink)) = step else {
+                perform(step, now: now)
+                continue
+            }
+            let wanted: [PendingRequest] = requests.filter { request in
+                guard request.isAbandoned else { return true }
+                holder.turnAway(request, sink: sink, .overloaded, now: now)
+                return false
+            }
+            enter(wanted, sink: sink, now: now)
+        }
+    }
+
+    private func backlogs(now: ClockTime) -> Doors.Backlogs {
+        // A node that is cut off from the log answers at once.
+        Doors.Backlogs(
+            log: holder.reachesLog(now: now)
+                ? max(accounts.batcher.pendingRecords, holder.waitingForLog) + plainLists.commandCount : 0,
+            owners: holder.waitingForLiveOwners(now: now))
     }
 
     // MARK: Embedded clients
@@ -210,7 +282,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             let request: PendingRequest? = clients.receive(
                 call, number: number, from: client, directory: holder.directory,
                 incarnation: replica.configuration.incarnation, into: &outputs)
-            if let request { submit(clientCall: request, now: now) }
+            if let request { arrive([request], sink: Holder.callSink, now: now) }
         case .release(let ids): release(ids, now: now)
         case .report(let report):
             clients.receive(
@@ -223,13 +295,12 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         guard clients.received(records: operations.records, first: first, from: client) else { return }
         var number: UInt64 = first
         for operation in operations {
-            let caller: AccountBatcher.Caller = .client(id: client.rawValue, number: number)
-            number += UInt64(operation.records)
-            if clients.expectAnswers(operation.records, for: client) {
-                submit(operation, for: caller, now: now)
-            } else {
-                deliver(AccountOutcome(.overloaded, of: operation), to: caller, now: now)
+            if !clients.expectAnswers(operation.records, for: client) {
+                turnAway(.operation(operation, client: client.rawValue, number: number), .overloaded, now: now)
+            } else if let step = doors.take(operation, client: client.rawValue, number: number, now: now) {
+                perform(step, now: now)
             }
+            number += UInt64(operation.records)
         }
     }
 
@@ -421,7 +492,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         else { return false }
         return standing.mayEnd(
             beside: replica,
-            isSettled: holder.hasReturnedAll && !clients.lender.awaitsReturns && accounts.batcher.pendingCount == 0)
+            isSettled: holder.hasReturnedAll && !clients.lender.awaitsReturns && accounts.batcher.pendingCount == 0
+                && doors.areClear)
     }
 
     // MARK: The work that follows from a batch of events
@@ -454,6 +526,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         // covers. Usually it takes two or three rounds. The limit only keeps a bug from hanging the node.
         for round in 0..<64 {
             var didSomething: Bool = advanceLog(now: now)
+            // Only once, so that a flood cannot keep the node from its peers.
+            if round == 0, !doors.areClear { openDoors(now: now) }
             didSomething = giveUpTurns(now: now) || didSomething
             // The leader works in the first round, so that its proposals leave with this batch and not at the next
             // tick.
@@ -475,6 +549,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             replica.encodeIfDue(isDraining: standing.isDraining, into: &outputs)
         }
         collectAnswers(now: now)
+        outputs.hasMoreWork = doors.follow(backlogs(now: now))
         standing.noteVitals(of: replica, served: owner.served)
         outputs.ticksAtOnce = replica.rest(isIdle: standing.mayRest(beside: replica) && outputs.hasOnlyHeartbeats)
         swap(&result, &outputs)
@@ -722,7 +797,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         var hasReturned: Bool = false
         if plainLists.prepare(by: &holder, store: store, now: now) {
             hasReturned = submitOwnOperations(now: now)
-            for list in plainLists.send(now: now) {
+            for list in plainLists.send(timeouts: accounts.batcher.timeouts, now: now) {
                 submit(plainLists.operation(of: list), for: .plain(list), now: now)
             }
         }
@@ -755,7 +830,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
                 if i < callers.count, case .holder = callers[i] { break }
                 guard batch.proposer.node == replica.configuration.node else { break }
                 holder.repeatRefunds(of: ended, now: now)
-            case .undo(let undo): holder.expectTokens(of: undo, store: store, now: now)
+            case .undo(let undo):
+                holder.expectTokens(of: undo, store: store, now: now)
+                if i < callers.count, case .undone(.unknown) = outcomes[i] { accounts.noteBar(of: undo) }
             case .plain(let commands): applied(commands, now: now)
             default: break
             }

@@ -142,6 +142,10 @@ public struct Outputs: Sendable {
     public var clientAdmissions: [Lender.ClientAdmission] = []
     /// Other admissions that clients were told of, for the simulator's trace.
     package var passedOn: [(name: AdmissionID, decided: Holder.Decided)] = []
+    /// How many calls the doors have refused, by the hash of their rule.
+    package var overloads: [(rule: UInt64, calls: Int)] = []
+    /// Whether calls could pass a door now. Read the sockets, and then call ``NodeRuntime/finish(now:)`` again.
+    public var hasMoreWork: Bool = false
     /// How many ticks the driver may let pass, and then count one after the other. More than 1 if the node rests.
     public var ticksAtOnce = 1
     private let inPlace = InPlace()
@@ -183,5 +187,6 @@ public struct Outputs: Sendable {
         sendsGoodbye = false
         clientAdmissions.clear()
         passedOn.clear()
+        overloads.clear()
     }
 }

@@ -22,7 +22,9 @@ struct PendingChanges: ~Copyable {
     private static let noLeader: Completion.Result = .notProposed(
         "no leader is known: a majority of the nodes must be up; try again")
     /// How long a change waits for its commit, in ticks.
-    private static let timeout: UInt64 = 500
+    private let timeout: UInt64
+
+    init(timeout: UInt64) { self.timeout = timeout }
 
     // MARK: Beginning
 
@@ -40,7 +42,7 @@ struct PendingChanges: ~Copyable {
     /// Numbers a change that is on its way to the log, and waits for it.
     mutating func begin(at tick: UInt64) -> UInt64 {
         let number: UInt64 = takeNumber()
-        open.append((number, tick + PendingChanges.timeout))
+        open.append((number, tick + timeout))
         return number
     }
 

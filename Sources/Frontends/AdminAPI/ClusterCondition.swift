@@ -39,9 +39,10 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
 
     /// Judges a status. The cluster needs a majority in each group of `voters`; there are two while members change.
     /// `abstaining` are voters that are up but whose votes do not count yet, such as a node with a new disk.
+    /// `overloads` has a sentence for each overloaded rule.
     public init(
         of status: ClusterStatus, voters: [[Int]], abstaining: [Int] = [], clockOffsetMs: Int64 = 0,
-        clockLeapMs: Int64 = 0
+        clockLeapMs: Int64 = 0, overloads: [String] = []
     ) {
         let up: [Int] = status.members.filter(\.reachable).map(\.id)
         let voting: [Int] = up.filter { !abstaining.contains($0) }
@@ -54,6 +55,7 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             problems = ["\(Self.subject(missed, "does", "do")) not vote yet. A new disk votes when it has the log."]
         }
         if let problem = ClockStatus.problem(offsetMs: clockOffsetMs, leapMs: clockLeapMs) { problems.append(problem) }
+        problems += overloads
         // Messages may go through third nodes. So a node that can decide has a majority, whatever it reaches itself.
         let isDown: Bool = status.leader == nil || (spare < 0 && status.health != "ok")
         if isDown, Self.isForming(status) {

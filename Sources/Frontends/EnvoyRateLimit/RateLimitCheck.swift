@@ -168,9 +168,10 @@ extension CallFailure {
     package init(_ cause: Decision.Cause) {
         let reason =
             switch cause {
-            case .isolated: "this node cannot reach the owner of a key: ask another node"
-            case .timeout: "the owner of a key did not answer in time, and the tokens may have been spent: try again"
-            case .overloaded: "too many requests are waiting at this node: try again later, or at another node"
+            case .isolated: "this node cannot reach the owner of a key or a majority of the nodes: ask another node"
+            case .paused: Shortage.pause.text
+            case .timeout: "the cluster did not answer in time, and the tokens may have been spent: try again"
+            case .overloaded: Shortage.time.text
             case .journalFull: Shortage.journal.text
             case .idsFull: Shortage.ids.text
             case .notUpgraded: "some nodes run an older version, which cannot do this: upgrade all nodes"

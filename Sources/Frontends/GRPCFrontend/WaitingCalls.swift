@@ -13,6 +13,7 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         var missing: Int = 0
         /// Where the answer goes; nil once nobody waits for it.
         var caller: (connection: ConnectionHandler, stream: HTTP2StreamID)?
+        let hangUp = HangUp()
 
         init(_ exchange: any Exchange, caller: (ConnectionHandler, HTTP2StreamID)) {
             self.exchange = exchange
@@ -25,7 +26,10 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         fileprivate let call: Call
 
         /// Call it on the event loop. The call takes no further tokens, and its reservation is cancelled.
-        func cancel() { call.caller = nil }
+        func cancel() {
+            call.caller = nil
+            call.hangUp.note()
+        }
     }
 
     private let path: SharedAllowances
@@ -57,7 +61,7 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
                 var request = request
                 lastNumber += 1
                 waiting[lastNumber] = (call, request.number)
-                request.number = lastNumber
+                (request.number, request.hangUp) = (lastNumber, call.hangUp)
                 return request
             })
     }

@@ -114,9 +114,10 @@ struct GubernatorCheck: Sendable {
     /// Why a request was not decided.
     static func message(_ cause: Decision.Cause) -> String {
         switch cause {
-        case .isolated: "this node cannot reach the owner of the key"
+        case .isolated: "this node cannot reach the owner of the key or a majority of the nodes"
+        case .paused: Shortage.pause.text
         case .timeout: "the cluster did not answer in time, and the tokens may have been spent"
-        case .overloaded: "too many requests are waiting at this node"
+        case .overloaded: Shortage.time.detail
         case .journalFull: Shortage.journal.text
         case .idsFull: Shortage.ids.text
         case .starting: "this node is starting"

@@ -58,6 +58,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     private let slots: any SlotHandler
     private let totals: SharedCounts
     private var allotment: BufferBudget.Allotment
+    private let hangUp = HangUp()
     /// The place of the connection, until the client is known.
     var strangerPlace: BufferBudget.Place?
     private let idleTimeout: TimeAmount?
@@ -135,6 +136,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     }
 
     private func leave() {
+        hangUp.note()
         if context != nil {
             withdrawSlots()
             for slot in session.unknownSlots { slots.submit(.giveBack(slot)) { _ in } }
@@ -158,6 +160,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case ChannelEvent.inputClosed = event {
             isInputClosed = true
+            hangUp.note()
             turn.take()?.cancel()
             withdrawSlots()
             if isClosing { context.close(promise: nil) } else { proceed() }
@@ -194,6 +197,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         if isClosing { return }
         var buffer = unwrapInboundIn(data)
         hasHeard = true
+        session.maximumUndecided = mailbox.maximumUndecided
         if isStalled || !isWritable {
             isStalled = true
             input.writeBuffer(&buffer)
@@ -241,6 +245,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         guard !isProceeding, !isClosing, let context else { return }
         isProceeding = true
         defer { isProceeding = false }
+        session.maximumUndecided = mailbox.maximumUndecided
         while true {
             writeReplies(on: context.eventLoop)
             send(context)
@@ -251,7 +256,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
         totals.take(&session.counts)
         if !session.requests.isEmpty {
             hasOnePipeline = session.undecided.count == session.requests.count
-            mailbox.submit(session.requests)
+            for i in session.requests.indices { session.requests[i].hangUp = hangUp }
+            mailbox.ask(session.requests)
             // A burst needs a large array. Thousands of idle connections must not keep it.
             session.requests.removeAll(keepingCapacity: session.requests.count <= 16)
         }

@@ -14,7 +14,13 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
     private let plainHandler: any PlainCommandHandler
     /// The lists of plain commands of this turn of the event loop, each with its connection's number.
     private var plainLists: [(number: UInt64, commands: [PlainCommand])] = []
+    /// The number of requests that are at the runtime.
+    private var undecided: Int = 0
 
+    /// Beyond so many requests at the runtime, each connection may have only a few there. The rest of a flood stays in
+    /// its sockets, where it costs nothing, and needs no refusals.
+    static let crowd: Int = 8_192
+    static let fewRequests: Int = 16
     /// How long a reply waits at most for the later ones of its pipeline.
     static let maximumHold: TimeAmount = .milliseconds(10)
 
@@ -53,7 +59,17 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
         return connections.sorted { $0.key < $1.key }.map(\.value)
     }
 
+    /// How many undecided requests a connection may have now.
+    var maximumUndecided: Int { undecided < ConnectionMailbox.crowd ? .max : ConnectionMailbox.fewRequests }
+
+    /// Takes a connection's requests for the runtime.
+    func ask(_ requests: [PendingRequest]) {
+        undecided += requests.count
+        submit(requests)
+    }
+
     override func receive(_ decisions: [(number: UInt64, decision: Decision)]) {
+        undecided -= decisions.count
         var touched: [ConnectionHandler] = []
         touched.reserveCapacity(min(decisions.count, connections.count))
         var last: ConnectionHandler?

@@ -35,6 +35,8 @@ package struct Session: ~Copyable {
     /// The same for slots, with the numbers of their replies.
     package var slotRequests: [(reply: UInt32, request: SlotRequest)] = []
     var undecided = UndecidedRequests()
+    /// With so many undecided requests, no more commands are consumed.
+    var maximumUndecided: Int = .max
     /// The errors of undecided requests that the rule rejects, unless they are repeats or the key has more of its own.
     var excessTexts: [UInt32: String] = [:]
     /// Such a text for the request that is submitted next.
@@ -97,7 +99,8 @@ package struct Session: ~Copyable {
     /// Whether no more commands may be consumed for now.
     @inline(__always)
     package var isBlocked: Bool {
-        isOutputFull || gathered.isFull || deletion != nil || postponed != nil && isPostponedInConflict
+        isOutputFull || gathered.isFull || undecided.count >= maximumUndecided || deletion != nil
+            || postponed != nil && isPostponedInConflict
     }
 
     private var isPostponedInConflict: Bool {

@@ -5,14 +5,12 @@ extension Decision.Cause {
     var errorText: String {
         switch self {
         case .isolated:
-            "CLUSTERDOWN this node cannot reach the owner of this key, and the rule says onIsolation: deny; "
+            "CLUSTERDOWN this node cannot reach the owner of this key or a majority of the nodes; "
                 + "retry, ask another node, or look at 'millrace status'"
+        case .paused: "CLUSTERDOWN " + Shortage.pause.text
         case .timeout:
-            "CLUSTERDOWN the owner of this key did not answer in time, and the tokens may have been spent; "
-                + "retry with backoff"
-        case .overloaded:
-            "CLUSTERDOWN too many requests are waiting at this node; retry with backoff, or spread the clients "
-                + "over the nodes"
+            "CLUSTERDOWN the cluster did not answer in time, and the tokens may have been spent; retry with backoff"
+        case .overloaded: "CLUSTERDOWN " + Shortage.time.text
         case .journalFull: "CLUSTERDOWN " + Shortage.journal.text
         case .idsFull: "CLUSTERDOWN " + Shortage.ids.text
         case .notUpgraded:
@@ -35,7 +33,7 @@ extension Decision.Cause {
 
     var counter: RESPCounter {
         switch self {
-        case .isolated, .notUpgraded: .isolated
+        case .isolated, .paused, .notUpgraded: .isolated
         case .timeout: .timedOut
         case .overloaded, .journalFull, .idsFull: .overloaded
         case .starting: .starting

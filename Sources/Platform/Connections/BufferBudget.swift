@@ -32,6 +32,7 @@ public final class BufferBudget: Sendable {
 
     private let state: Mutex<State>
     private let connections: Mutex<Connections>
+    private let turnsOfLoops = Mutex<[ObjectIdentifier: LoopTurns]>([:])
     private let sockets = Atomic(0)
     private let lastNumber = Atomic<UInt64>(0)
 
@@ -82,6 +83,15 @@ public final class BufferBudget: Sendable {
         }
         if let loser { Dismissal.connections.close(loser) }
         return isGranted ? place : nil
+    }
+
+    /// The turns that all connections of an event loop share.
+    func turns(on loop: any EventLoop) -> LoopTurns {
+        turnsOfLoops.withLock { known in
+            let turns: LoopTurns = known[ObjectIdentifier(loop)] ?? LoopTurns(loop: loop)
+            known[ObjectIdentifier(loop)] = turns
+            return turns
+        }
     }
 
     // MARK: File descriptors

@@ -12,6 +12,7 @@ public final class InputPacer: ChannelDuplexHandler {
 
     /// Nil once the connection is closing.
     private var reader: (any PacedReader)?
+    private let budget: BufferBudget
     private var allotment: BufferBudget.Allotment
     /// Input that has not been passed on yet.
     private var input: ByteBuffer?
@@ -27,7 +28,7 @@ public final class InputPacer: ChannelDuplexHandler {
     private static let smallBytes = 1 << 10
 
     public init(for reader: any PacedReader, budget: BufferBudget) {
-        self.reader = reader
+        (self.reader, self.budget) = (reader, budget)
         allotment = BufferBudget.Allotment(of: budget)
     }
 
@@ -57,7 +58,7 @@ public final class InputPacer: ChannelDuplexHandler {
         guard hasPortion else { return context.read() }
         guard !isScheduled else { return }
         isScheduled = true
-        context.eventLoop.assumeIsolated().execute { [self] in
+        budget.turns(on: context.eventLoop).add { [self] in
             isScheduled = false
             guard reader != nil else { return }
             passPortion(context)

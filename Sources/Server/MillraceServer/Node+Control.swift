@@ -119,11 +119,12 @@ extension Node: NodeControl {
             status.members.append(shown)
         }
         let groups: [[Int]] = [view.membership.voters, view.membership.outgoing].map { $0.map { Int($0.id.rawValue) } }
+        let reachable: [NodeID] = status.members.filter(\.reachable).map { NodeID(UInt32($0.id)) }
         status.condition = ClusterCondition(
             of: status, voters: view.membership.isUnknown ? [status.members.map(\.id)] : groups.filter { !$0.isEmpty },
-            abstaining: abstaining, clockOffsetMs: offset / 1_000_000, clockLeapMs: leap / 1_000_000)
+            abstaining: abstaining, clockOffsetMs: offset / 1_000_000, clockLeapMs: leap / 1_000_000,
+            overloads: driver.overloadProblems(at: reachable))
         // They leave the state as it is: a client's mistake must not stop a rollout that waits for health.
-        let reachable: [NodeID] = status.members.filter(\.reachable).map { NodeID(UInt32($0.id)) }
         status.condition?.problems += driver.rulesFileNotices(at: reachable) + driver.unsupportedNotices(at: reachable)
         status.ranges = view.ranges.map {
             ClusterStatus.Range(id: $0.range.index, owner: $0.owner.map { Int($0.rawValue) }, epoch: $0.epoch)

@@ -185,7 +185,7 @@ final class ClientDriver: @unchecked Sendable {
 
     /// A caller's slot operation, queued for the loop.
     enum SlotCommand {
-        case ask(SlotRequest, number: UInt64, timeout: Int64)
+        case ask(SlotRequest, number: UInt64, timeout: Int64, failsOpen: Bool)
         case withdraw(number: UInt64)
         case giveBack(SlotID)
     }
@@ -225,8 +225,8 @@ final class ClientDriver: @unchecked Sendable {
         for (request, number) in taken.keyRequests { runtime.submit(request, number: number, now: now) }
         for command in taken.slotCommands {
             switch command {
-            case .ask(let request, let number, let timeout):
-                runtime.submit(request, number: number, timeout: timeout, now: now)
+            case .ask(let request, let number, let timeout, let failsOpen):
+                runtime.submit(request, number: number, timeout: timeout, failsOpen: failsOpen, now: now)
             case .withdraw(let number): runtime.withdrawSlotRequest(number, now: now)
             case .giveBack(let id): runtime.giveBack(id, now: now)
             }

@@ -22,6 +22,8 @@ struct Callers: ~Copyable {
     /// Decided requests of this process's own callers, for their buckets' watchers.
     private var watched: [WatchedRequest] = []
     private var refusals: [(id: BucketID, isAccount: Bool, refusal: PastRefusal)] = []
+    /// In an embedded client, the rules that were answered `overloaded` since it has last looked.
+    var overloadedRules: [UInt64] = []
     /// The counters of requests and decisions. The others stay 0.
     private(set) var counters = Holder.Counters()
     /// Decision counts by rule. The node adds those about slots.
@@ -158,7 +160,9 @@ struct Callers: ~Copyable {
         switch decision.isAllowed ? ofCall : decision.outcome {
         case .allowed: counters.admitted += 1
         case .limited: counters.refused += 1
-        case .unavailable: counters.unavailable += 1
+        case .unavailable:
+            counters.unavailable += 1
+            if role.isClient, decision.cause == .overloaded { overloadedRules.append(request.bucket.ruleHash) }
         }
         count(decision.outcome, about: request, ofCall: ofCall)
         if !decision.isAllowed, request.purpose == .take,

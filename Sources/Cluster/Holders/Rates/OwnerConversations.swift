@@ -57,6 +57,15 @@ struct OwnerConversations: ~Copyable {
     /// The number of requests that wait for an owner.
     var waitingCount: Int { lines.reduce(tickets.count + unrouted.requests.count) { $0 + $1.queue.requests.count } }
 
+    /// The same, but only for the owners that have left no report unanswered since before `time`.
+    func waitingCount(atOwnersHeardSince time: ClockTime) -> Int {
+        var count: Int = 0
+        for i in lines.indices where lines[i].conversation.unansweredSince ?? time >= time {
+            count += lines[i].ticketCount + lines[i].queue.requests.count
+        }
+        return count
+    }
+
     /// The time since which reports have gone unanswered; nil if no answer is pending.
     var unansweredSince: ClockTime? { lines.compactMap(\.conversation.unansweredSince).min() }
 

@@ -16,11 +16,15 @@ struct AccountProposer: ~Copyable {
     private(set) var batcher: AccountBatcher
     /// The tokens that the last process on this disk had yet to return. They go to the log first.
     private(set) var leftovers = LeftoverBatches()
-    private var releases = HeldReleases()
+    private var releases: HeldReleases
+    private var bars = UndoBars()
     /// How many buckets the owners' keys leave room for in the log, and when that was worked out.
     private var bucketRoom: (count: Int, tick: UInt64) = (0, 0)
 
-    init(process: NodeProcessID) { batcher = AccountBatcher(process: process) }
+    init(process: NodeProcessID, timeouts: AccountBatcher.Timeouts) {
+        batcher = AccountBatcher(process: process, timeouts: timeouts)
+        releases = HeldReleases(timeouts: timeouts)
+    }
 
     // MARK: Operations
 
@@ -160,10 +164,14 @@ struct AccountProposer: ~Copyable {
     /// Takes automatic ids that their callers no longer need.
     mutating func release(_ ids: [IdempotencyKey], now: ClockTime) { releases.add(ids, now: now) }
 
+    /// Takes an undo of this node that has found no call.
+    mutating func noteBar(of undo: Undo) { bars.add(undo) }
+
     /// Shares the budget again if that is due. Returns the operations that make room: releases, and a leader's.
     mutating func tick(_ replica: borrowing Replica, owner: inout Owner, now: ClockTime) -> [AccountOperation] {
         if replica.ticks >= bucketRoom.tick + 25 { shareBudget(with: &owner, in: replica) }
-        let due: [AccountOperation] = releases.takeDue(room: room(in: replica.state).ids, now: now)
+        let ids: Int = room(in: replica.state).ids
+        let due: [AccountOperation] = releases.takeDue(room: ids, now: now) + bars.takeDue(room: ids)
         guard replica.ticks % 100 == 0, replica.raft.role == .leader else { return due }
         return due + replica.state.accounts.makingRoom(in: room(in: replica.state))
     }

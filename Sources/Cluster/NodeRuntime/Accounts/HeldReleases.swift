@@ -11,13 +11,17 @@ struct HeldReleases {
     private var lists: [(since: ClockTime, ids: [IdempotencyKey])] = []
     private var count: Int = 0
 
-    /// In nanoseconds: a pause that a node does not notice, the wait for a batch, and that batch's way.
-    static var holdingTime: Int64 {
-        PauseWatch.shortestPause + AccountBatcher.requestTimeout + AccountBatcher.travelTime
-    }
+    /// In nanoseconds: a pause that a node does not notice, the waits at its door and for a batch, and that batch's
+    /// way.
+    private let holdingTime: Int64
+
     private static let interval: Int64 = 1_000_000_000
     /// A node holds at most this part of the room for ids.
     private static let partOfRoom: Int = 64
+
+    init(timeouts: AccountBatcher.Timeouts) {
+        holdingTime = PauseWatch.shortestPause + 2 * timeouts.request + AccountBatcher.travelTime
+    }
 
     mutating func add(_ ids: [IdempotencyKey], now: ClockTime) {
         guard !ids.isEmpty else { return }
@@ -28,18 +32,23 @@ struct HeldReleases {
     /// The operations that are due, if the log has `room` for so many ids.
     mutating func takeDue(room: Int, now: ClockTime) -> [AccountOperation] {
         let most: Int = room / Self.partOfRoom
-        guard let first = lists.first, count > most || now - first.since > Self.holdingTime + Self.interval else {
+        guard let first = lists.first, count > most || now - first.since > holdingTime + Self.interval else {
             return []
         }
         var (due, taken): ([IdempotencyKey], Int) = ([], 0)
-        while taken < lists.count, now - lists[taken].since > Self.holdingTime || count - due.count > most - most / 4 {
+        while taken < lists.count, now - lists[taken].since > holdingTime || count - due.count > most - most / 4 {
             due += lists[taken].ids
             taken += 1
         }
         lists.removeFirst(taken)
         count -= due.count
-        return stride(from: 0, to: due.count, by: AccountOperation.maximumReleased).map {
-            .release(Array(due[$0...].prefix(AccountOperation.maximumReleased)))
-        }
+        return AccountOperation.releasing(due)
+    }
+}
+
+extension AccountOperation {
+    /// The operations that release any number of ids.
+    static func releasing(_ ids: [IdempotencyKey]) -> [AccountOperation] {
+        stride(from: 0, to: ids.count, by: maximumReleased).map { .release(Array(ids[$0...].prefix(maximumReleased))) }
     }
 }

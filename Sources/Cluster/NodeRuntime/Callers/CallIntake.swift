@@ -19,11 +19,13 @@ struct CallIntake: ~Copyable {
         accounts: inout AccountProposer, replica: borrowing Replica, store: some AllowanceStore, now: ClockTime
     ) {
         var requests: [PendingRequest] = requests
-        if pauses.hasJustWoken(now: now), let directory = holder.directory {
-            for old in requests where old.mayCountTwice(in: directory) {
-                holder.turnAway(old, sink: sink, .isolated, now: now)
+        if pauses.hasJustStalled(now: now), let directory = holder.directory {
+            // Each is asked only once, since its caller may hang up at any moment.
+            requests = requests.filter { request in
+                guard pauses.isTooOld(request, in: directory, now: now) else { return true }
+                holder.turnAway(request, sink: sink, .paused, now: now)
+                return false
             }
-            requests.removeAll { $0.mayCountTwice(in: directory) }
         }
         ownKeys.removeAll(keepingCapacity: true)
         holder.expectDecisions(requests.count)

@@ -67,8 +67,8 @@ struct KeyRequests: ~Copyable {
         nextNumber += 1
         let resets: [PendingRequest] = directory?.resets(for: request, numbered: number, state: state) ?? []
         open[number] = Open(
-            request: request, origin: origin, asker: asker, deadline: now + AccountBatcher.changeTimeout, resets: resets
-        )
+            request: request, origin: origin, asker: asker, deadline: now + accounts.batcher.timeouts.change,
+            resets: resets)
         bytes += request.textBytes
         if request.query != nil { return .submit(.readClock, for: number) }
         // The replica must know all loans from which the refunded call may have been served.

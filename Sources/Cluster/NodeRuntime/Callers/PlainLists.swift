@@ -23,7 +23,7 @@ struct PlainLists: ~Copyable {
     /// Those at the batcher, numbered from ``firstSent``; nil once they are answered.
     private var sent: [List?] = []
     private var firstSent: UInt64 = 0
-    private var commandCount: Int = 0
+    private(set) var commandCount: Int = 0
     /// Whether the last list that ended has timed out.
     private var isFailing: Bool = false
 
@@ -69,11 +69,11 @@ struct PlainLists: ~Copyable {
     }
 
     /// Numbers the lists that are ready. The node must submit the ``operation(of:)`` of each.
-    mutating func send(now: ClockTime) -> Range<UInt64> {
+    mutating func send(timeouts: AccountBatcher.Timeouts, now: ClockTime) -> Range<UInt64> {
         let first: UInt64 = firstSent + UInt64(sent.count)
         for i in ready.indices {
             // By then the batcher proposes it no more, so it cannot follow its connection's next list.
-            ready[i].due = now + AccountBatcher.requestTimeout
+            ready[i].due = now + timeouts.request
             sent.append(ready[i])
         }
         ready.removeAll(keepingCapacity: true)

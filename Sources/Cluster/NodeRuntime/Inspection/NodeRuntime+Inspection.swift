@@ -56,7 +56,7 @@ extension NodeRuntime {
             maximumKeys: KeyBudget(replica.state).quietKeys,
             keyBudgetUsed: owner.budgetUsed(state: replica.state),
             waitingAtOwner: owner.waitingGroups,
-            waitingAtHolder: holder.waitingCount,
+            waitingAtHolder: holder.waitingCount + doors.waitingCount,
             newestStamp: RangeID.all.map { replica.state.stamp(of: $0) }.max() ?? AxisTime(ns: 0),
             ownerCounters: owner.counters,
             holderCounters: holder.counters, lenderCounters: clients.lender.counters)

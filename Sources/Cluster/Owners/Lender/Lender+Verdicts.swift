@@ -43,7 +43,7 @@ extension Lender {
             switch decision.cause {
             case .overloaded, .journalFull, .idsFull: verdict.outcome = .overloaded
             case .timeout: verdict.outcome = .timeout
-            case .isolated, .starting, .notUpgraded, nil: verdict.outcome = .cutOff
+            case .isolated, .paused, .starting, .notUpgraded, nil: verdict.outcome = .cutOff
             }
         }
         if decision.isIsolated { verdict.outcome = .isolated }

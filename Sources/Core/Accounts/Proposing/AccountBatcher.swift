@@ -32,6 +32,19 @@ package struct AccountBatcher: Sendable {
         }
     }
 
+    /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more. The times are
+    /// in nanoseconds.
+    package struct Timeouts: Sendable {
+        package let request: Int64
+        /// For operators' changes.
+        package let change: Int64
+
+        /// `callers` is how long a call waits before `onIsolation` decides.
+        package init(callers: Int64 = 1_000_000_000) {
+            (request, change) = (callers + callers / 4, 5 * max(callers, 1_000_000_000))
+        }
+    }
+
     private struct Pending {
         var operation: AccountOperation
         var caller: Caller
@@ -54,14 +67,14 @@ package struct AccountBatcher: Sendable {
         }
 
         /// Whether nobody waits for it any more. Returned tokens are never too late.
-        func isLate(at now: ClockTime) -> Bool {
-            guard now - since > AccountBatcher.requestTimeout else { return false }
+        func isLate(by timeouts: Timeouts, at now: ClockTime) -> Bool {
+            guard now - since > timeouts.request else { return false }
             return switch operation {
             case .request, .call, .lockOut, .end, .progress, .undo, .plain, .forgetIDs, .forgetWindows,
                 .forgetNotices, .release:
                 true
             case .change, .setClock, .readClock, .acknowledge, .changeJournal:
-                now - since > AccountBatcher.changeTimeout
+                now - since > timeouts.change
             case .putBack, .giveUp, .drains: false
             }
         }
@@ -78,9 +91,9 @@ package struct AccountBatcher: Sendable {
 
         var operations: [AccountOperation] { pending.indices.map { pending[$0].operation } }
 
-        func isLate(at now: ClockTime) -> Bool {
+        func isLate(by timeouts: Timeouts, at now: ClockTime) -> Bool {
             var isLate: Bool = false
-            pending.span.forEachInPlace { if $1.isLate(at: now) { isLate = true } }
+            pending.span.forEachInPlace { if $1.isLate(by: timeouts, at: now) { isLate = true } }
             return isLate
         }
     }
@@ -89,6 +102,7 @@ package struct AccountBatcher: Sendable {
     private typealias Anchor = (clock: ClusterClock, appliedAt: ClockTime, delay: Int64)
 
     private let process: NodeProcessID
+    package let timeouts: Timeouts
     private var queue: [Pending] = []
     private var inFlight: [Batch] = []
     private var nextBatch: UInt64 = 1
@@ -96,6 +110,8 @@ package struct AccountBatcher: Sendable {
     private var pendingByAccount = WorkTable<BucketID, Int>()
     /// The number of pending operations that may give a key tokens.
     private var pendingReturns: Int = 0
+    /// The ``AccountOperation/records`` of the pending operations.
+    package private(set) var pendingRecords: Int = 0
     /// What the pending operations may take of the budget, and what the last request may take for its key.
     private var promised = AccountBudget.Amounts()
     private var newKey = AccountBudget.Amounts()
@@ -125,13 +141,12 @@ package struct AccountBatcher: Sendable {
     static var proposalTimeout: Int64 { 150_000_000 }
     /// How long the node's estimate of the cluster's time holds. Wall clocks may jump, and the node may be cut off.
     private static var anchorLife: Int64 { 1_000_000_000 }
-    /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
-    package static var requestTimeout: Int64 { 1_250_000_000 }
-    package static var changeTimeout: Int64 { 5_000_000_000 }
     /// How long after it was proposed a batch may reach the leader's log.
     package static var travelTime: Int64 { 3_000_000_000 }
 
-    package init(process: NodeProcessID) { self.process = process }
+    package init(process: NodeProcessID, timeouts: Timeouts = Timeouts()) {
+        (self.process, self.timeouts) = (process, timeouts)
+    }
 
     /// The number of operations without an outcome.
     package var pendingCount: Int { inFlight.reduce(queue.count) { $0 + $1.pending.count } }
@@ -299,6 +314,7 @@ package struct AccountBatcher: Sendable {
         }
         pending.add(1, to: &pendingByAccount)
         if !pending.onlyTakes { pendingReturns += 1 }
+        pendingRecords += pending.records
         promised.add(pending.takes)
         queue.append(pending)
         return nil
@@ -339,7 +355,7 @@ package struct AccountBatcher: Sendable {
         func isDue(_ batch: Batch) -> Bool {
             !batch.isGivenUp && batch.proposedAt.map { now - $0 > Self.proposalTimeout } ?? true
         }
-        for i in inFlight.indices where isDue(inFlight[i]) && inFlight[i].isLate(at: now) {
+        for i in inFlight.indices where isDue(inFlight[i]) && inFlight[i].isLate(by: timeouts, at: now) {
             (inFlight[i].isGivenUp, needsBatch) = (true, true)
         }
         if needsBatch, inFlight.last?.isGivenUp != false {
@@ -419,9 +435,9 @@ package struct AccountBatcher: Sendable {
     /// Drops what has waited too long for a batch.
     package mutating func expire(now: ClockTime) -> [(caller: Caller, outcome: AccountOutcome)] {
         hasRequeued = false
-        guard let first = queue.first, now - first.since > Self.requestTimeout else { return [] }
-        let late: [Pending] = queue.filter { $0.isLate(at: now) }
-        queue.removeAll { $0.isLate(at: now) }
+        guard let first = queue.first, now - first.since > timeouts.request else { return [] }
+        let late: [Pending] = queue.filter { $0.isLate(by: timeouts, at: now) }
+        queue.removeAll { [timeouts] in $0.isLate(by: timeouts, at: now) }
         return fail(late)
     }
 
@@ -442,6 +458,7 @@ package struct AccountBatcher: Sendable {
         promised.add(pending.takes, times: -1)
         pending.add(-1, to: &pendingByAccount)
         if !pending.onlyTakes { pendingReturns -= 1 }
+        pendingRecords -= pending.records
     }
 
     /// Counts refusals for lack of memory.

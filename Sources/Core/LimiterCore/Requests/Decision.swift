@@ -12,11 +12,11 @@ public struct Decision: Equatable, Sendable {
 
     /// Why a request got no answer from the limiter.
     public enum Cause: UInt8, Sendable, BitwiseCopyable {
-        /// The range's owner cannot be reached, and the rule says `onIsolation: deny`.
+        /// The key's owner or a majority cannot be reached, and `onIsolation` does not let the request pass.
         case isolated = 1
         /// No answer came in time; the tokens may have been spent.
         case timeout
-        /// Too many requests are waiting at this node already.
+        /// The node has more calls than it can decide. This one has counted nothing.
         case overloaded
         /// The cluster has not been formed yet.
         case starting
@@ -26,6 +26,8 @@ public struct Decision: Equatable, Sendable {
         case journalFull
         /// The call has an idempotency key, and the memory for those is full.
         case idsFull
+        /// The request has waited while its node stood still, so its caller has probably gone. It has counted nothing.
+        case paused
 
         /// Whether the call was turned away for lack of room, so that it has certainly counted nothing. A flood can
         /// cause that, so nobody may take it for an outage and let the call pass.

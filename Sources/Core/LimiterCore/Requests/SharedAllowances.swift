@@ -36,6 +36,8 @@ public struct PendingRequest: Sendable {
     public var joint: JointCall?
     /// The caller's own number for the request, returned with the decision.
     public var number: UInt64
+    /// Nil if its front end cannot tell that its caller has gone.
+    package var hangUp: HangUp?
     private let inPlace = InPlace()
 
     public init(
@@ -120,6 +122,7 @@ public final class SharedAllowances: Sendable {
     private let hasObserver: Bool
 
     public let trials = Trials()
+    package let overloads = Overloads()
     /// Receives every decided request, with the rules in force.
     public typealias Recorder = @Sendable (WatchedRequest, RuleDirectory) -> Void
     /// Reads this process's clock.

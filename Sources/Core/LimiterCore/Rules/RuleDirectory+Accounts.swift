@@ -51,9 +51,37 @@ extension RuleDirectory {
         bucket.isAccount && !bucket.isOfCaller && policy(of: bucket)?.isMeter == true
     }
 
-    /// Whether a call for these permits uses an automatic id. It needs the log anyway, so the id moves no rule.
+    /// The same for any permit that decides its call.
     package func isMetered(_ permits: [JointCall.Permit]) -> Bool {
         permits.contains { isMetered($0.bucket) && (permits.count == 1 || !$0.bucket.isShadow) }
+    }
+
+    /// Whether a call for this bucket uses an automatic id, so that its repeat counts once.
+    ///
+    /// Besides a meter, that is so for a rule whose tokens are all rare: under `1/day`, a lost answer would cost a day.
+    /// Its calls wait for a commit in either home, so it loses nothing when the first id moves it to the log.
+    @inline(__always)
+    package func usesAutomaticIDs(_ bucket: RequestedBucket) -> Bool {
+        isMetered(bucket) || (bucket.isAccount || bucket.terms.hasRareTokens) && hasOnlyRareTokens(bucket)
+    }
+
+    /// The same for a call with these permits.
+    package func usesAutomaticIDs(_ permits: [JointCall.Permit]) -> Bool {
+        permits.count == 1 ? usesAutomaticIDs(permits[0].bucket) : isMetered(permits) || permits.allSatisfy(isRare)
+    }
+
+    private func isRare(_ permit: JointCall.Permit) -> Bool { hasOnlyRareTokens(permit.bucket) }
+
+    private func hasOnlyRareTokens(_ bucket: RequestedBucket) -> Bool {
+        guard !bucket.isOfCaller, !bucket.isShadow, let place = place(of: bucket), policies[place].hasSlowRates,
+            !compiled[place].staysWithOwners
+        else { return false }
+        return policies[place].tiers.allSatisfy { $0.limit.map { BucketTerms($0).hasRareTokens } == true }
+    }
+
+    /// The name of the rule with this ``RequestedBucket/ruleHash``; nil if there is none.
+    package func name(ofRuleWithHash hash: UInt64) -> String? {
+        compiled.firstIndex { $0.seed == hash }.map { rules[$0].rule.name }
     }
 
     /// Whether a token bucket is too slow to be lent.

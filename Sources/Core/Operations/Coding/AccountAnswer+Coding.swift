@@ -17,7 +17,7 @@ extension CallResult {
         case .refused(by: .room): 2
         case .postponed: 3
         case .undecided(.starting): 4
-        case .undecided(.timeout), .undecided(.isolated): 5
+        case .undecided(.timeout), .undecided(.isolated), .undecided(.paused): 5
         case .undecided(.overloaded): 6
         case .undecided(.notUpgraded): 7
         case .withheld: 8

@@ -5,8 +5,7 @@ import NIOCore
 
 /// Answers `POST /v1/batch`: many independent calls in one request.
 ///
-/// Its calls go to the runtime together, so that they share a commit. One that its rule rejects may still repeat an
-/// earlier call, so it runs beside them in the code that answers its own request.
+/// It waits at the ``BatchDoor``. Then its calls go to the runtime together, so that they share a commit.
 struct BatchRoute: Sendable {
     /// What is known of a call before anything is awaited. An answer is nil if the runtime gives it.
     private enum Begun {
@@ -14,26 +13,56 @@ struct BatchRoute: Sendable {
         /// An acquire for one key.
         case one(DecisionAnswer, Decision?)
         case other(CheckedCall.Wording, Call.Answer?)
+        /// It gets the problem unless it turns out to be a repeat.
+        indirect case recalled(Begun, otherwise: Problem)
+        /// A charge that is too large. Saying by how much takes several steps, in a task of its own.
         case apart
     }
 
     private var route: CallRoute
+    private let loop: any EventLoop
 
     private var acquirer: Acquirer { route.acquirer }
 
     init(acquirer: Acquirer, client channel: any Channel) {
         var hasty: Acquirer = acquirer
         hasty.turn = nil
-        route = CallRoute(acquirer: hasty, client: channel)
+        (route, loop) = (CallRoute(acquirer: hasty, client: channel), channel.eventLoop)
     }
 
-    func respond(to head: HTTPRequest, _ body: ByteBuffer) async throws -> Response {
+    /// `body` reads the body of the request.
+    func respond(to head: HTTPRequest, body: () async throws -> ByteBuffer) async throws -> Response {
         // Its caller would think that the batch is safe to repeat.
         for field in [HTTPField.Name.idempotencyKey, .call] where head.headerFields.contains(field) {
             throw Problem.malformed(
                 "a batch takes no '\(field)'", remedy: "give each call its own 'idempotencyKey' or 'automaticId'")
         }
-        let acceptsProblem: Bool = head.acceptsProblem
+        if let response = try await passDoor(with: body(), acceptsProblem: head.acceptsProblem) { return response }
+        // Its body is freed by now. It waits like the others, or its caller could send the next one at once.
+        try await Task.sleep(for: .nanoseconds(BatchDoor.timeout / 2))
+        throw Problem.overloaded()
+    }
+
+    /// Answers a batch when it is its turn. Returns nil if it cannot even wait for that.
+    private func passDoor(with body: ByteBuffer, acceptsProblem: Bool) async throws -> Response? {
+        RequestMemory.current?.handOverToDoor()
+        let (line, weight) = (BatchLine(of: body, in: acquirer.path.directory), BatchDoor.weight(of: body))
+        let entry: BatchDoor.Entry = await acquirer.batches.enter(weight, in: line.number, on: loop)
+        switch entry {
+        case .entersAtOnce, .entersLate:
+            defer { acquirer.batches.leave(weight, on: loop) }
+            if entry == .entersLate, line.asksForTokens, RequestLoop.hangUp?.hasHappened == true {
+                throw Problem.overloaded()
+            }
+            return try await answer(body, acceptsProblem: acceptsProblem)
+        case .hasWaitedInVain, .findsNoPlace:
+            acquirer.path.overloads.add(1, to: line.rule, in: acquirer.path.directory)
+            guard entry == .findsNoPlace else { throw Problem.overloaded() }
+            return nil
+        }
+    }
+
+    private func answer(_ body: ByteBuffer, acceptsProblem: Bool) async throws -> Response {
         var (asked, apart): ([PendingRequest], [JoinedCall]) = ([], [])
         let scanned: BatchScanner.Batch = try BatchScanner.scan(body, acceptsProblem: acceptsProblem)
         if !scanned.released.isEmpty { acquirer.path.release(scanned.released) }
@@ -48,7 +77,7 @@ struct BatchRoute: Sendable {
                 } catch {
                     // A mistyped rule is usually in all calls of a batch.
                     if error.name == "unknown-rule" { batch.route.acquirer.suggestsRules = false }
-                    guard error.status == .unprocessableContent else { return .wrong(error) }
+                    return batch.recall(call, rejectedWith: error, asking: &asked)
                 }
                 apart.append(call)
                 return .apart
@@ -59,7 +88,16 @@ struct BatchRoute: Sendable {
         return AdminRoutes.ok(text, type: "application/json")
     }
 
-    /// Nil if the call is a charge that is too large, or may wait. Nothing has been spent then, or if it throws.
+    /// Asks whether a call that its rule rejects repeats one that an earlier version has let pass.
+    private func recall(_ call: JoinedCall, rejectedWith problem: Problem, asking asked: inout [PendingRequest]) -> Begun {
+        guard (try? call.mayRepeat(despite: problem)) == true else { return .wrong(problem) }
+        var recalling: BatchRoute = self
+        recalling.route.acquirer.findsOnlyRepeats = true
+        guard let begun = try? recalling.begin(call, asking: &asked) else { return .wrong(problem) }
+        return .recalled(begun, otherwise: problem)
+    }
+
+    /// Nil if the call is a charge that is too large. Nothing has been spent then, or if it throws.
     private func begin(_ call: JoinedCall, asking asked: inout [PendingRequest]) throws(Problem) -> Begun? {
         guard call.kind == .acquire else {
             guard let checked = try route.check(call.kind, of: call.reservation, call, call.body) else { return nil }
@@ -68,7 +106,7 @@ struct BatchRoute: Sendable {
         switch try acquirer.step(call.body, by: call.invocation(isUndoable: true)) {
         case .decided(let decision, let answer): return .one(answer, decision)
         case .undecided(let request, let answer):
-            guard request.maximumWait == 0 else { return nil }
+            guard request.maximumWait == 0 else { throw Patience.needsWait(request.maximumWait, since: Patience.inBatch) }
             asked.append(request)
             return .one(answer, nil)
         case .permits(let resolved):
@@ -126,13 +164,25 @@ struct BatchRoute: Sendable {
                 } else {
                     answer.add(decision, acceptsProblem: acceptsProblem, to: &answers)
                 }
-            case .other(let wording, let known):
-                let reply: Reply
-                do { reply = try wording(known ?? decided.removeFirst()) } catch { reply = .problem(error) }
-                reply.add(acceptsProblem: acceptsProblem, to: &answers)
+            case .other, .recalled: reply(to: call, &decided).add(acceptsProblem: acceptsProblem, to: &answers)
             }
         }
         return answers.end()
+    }
+
+    /// Takes a call's answer off `decided` if the runtime has given it.
+    private func reply(to call: Begun, _ decided: inout ArraySlice<Call.Answer>) -> Reply {
+        switch call {
+        case .one(let answer, let known):
+            let decision: Decision = known ?? decided.removeFirst().decision
+            return problem(of: decision).map(Reply.problem) ?? .decision(answer, decision, nil)
+        case .other(let wording, let known):
+            do { return try wording(known ?? decided.removeFirst()) } catch { return .problem(error) }
+        case .recalled(let begun, let problem):
+            let reply: Reply = reply(to: begun, &decided)
+            return reply.tellsOfRepeat ? reply : .problem(problem)
+        case .wrong, .apart: preconditionFailure("a call that was not submitted has no reply")
+        }
     }
 
     /// Nil if an acquire is decided. The repeat of an earlier call may have a turn.

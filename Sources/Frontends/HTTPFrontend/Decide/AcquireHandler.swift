@@ -24,6 +24,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         case error(any Error)
     }
 
+    let hangUp = HangUp()
     private let router: Router
     private let mailbox: AcquireMailbox
     private let date: HTTPDate
@@ -124,6 +125,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     private func leave() {
+        hangUp.note()
         (context, encoder, asked) = (nil, nil, nil)
         held.removeAll()
         idleCheck?.cancel()
@@ -205,6 +207,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if event as? ChannelEvent == .inputClosed { hangUp.note() }
         if let reason = event as? Dismissal { explain(reason) } else { take(.event(event), context) }
     }
 

@@ -26,7 +26,7 @@ final class AcquireMailbox: LoopMailbox, @unchecked Sendable {
         eventLoop.preconditionInEventLoop()
         lastNumber += 1
         var request = request
-        request.number = lastNumber
+        (request.number, request.hangUp) = (lastNumber, connection.hangUp)
         waiting[lastNumber] = connection
         submit([request])
     }

@@ -9,6 +9,7 @@ struct Acquirer: Sendable {
     let path: SharedAllowances
     let handler: any PendingRequestHandler
     let pending: PendingDecisions
+    let batches = BatchDoor()
     /// Nil if calls cannot wait for their turn, because they would hold up the rest of their batch.
     var turn: Turn?
     let hasLegacyHeaders: Bool
@@ -42,9 +43,6 @@ struct Acquirer: Sendable {
         case .decided(let decision, let answer):
             return answer.response(decision, to: head)
         case .undecided(let request, let answer):
-            if turn == nil, request.maximumWait > 0 {
-                throw Patience.needsWait(request.maximumWait, since: Patience.inBatch)
-            }
             let decision = await pending.decide(request, by: handler).decision
             if let cause = decision.cause { throw answer.problem(cause) }
             return answer.response(try await waitForTurn(decision, client: channel), to: head)
@@ -123,7 +121,8 @@ struct Acquirer: Sendable {
             try patience?.check(delay: bucket.maximumWait)
         }
         var note: CallNote?
-        let used: Invocation? = request.cost > 0 ? invocation?.used(by: directory) { $0.isMetered(bucket) } : nil
+        let used: Invocation? =
+            request.cost > 0 ? invocation?.used(by: directory) { $0.usesAutomaticIDs(bucket) } : nil
         if let used {
             if directory.hasJournal(bucket) { note = used.note(with: request.labels) }
             do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch { throw .forbidden(error) }
@@ -241,15 +240,12 @@ struct Acquirer: Sendable {
         switch cause {
         case .isolated:
             .unavailable(
-                "this node cannot reach the owner of the key",
-                remedy:
-                    "send the request to another node, or wait for a new owner; GET /v1/cluster shows who is reachable")
+                "this node cannot reach the owner of the key or a majority of the nodes",
+                remedy: "send the request to another node, or try again; GET /v1/cluster shows who is reachable")
+        case .paused: .unavailable(Shortage.pause.detail, remedy: Shortage.pause.remedy)
         case .timeout:
-            .unavailable(
-                "the owner of the key did not answer in time, and the tokens may have been spent", remedy: "try again")
-        case .overloaded:
-            .unavailable(
-                "too many requests are waiting at this node", remedy: "try again later, or at another node")
+            .unavailable("the cluster did not answer in time, and the tokens may have been spent", remedy: "try again")
+        case .overloaded: .overloaded()
         case .journalFull: .full(.journal, name: "journal-full", title: "The journal's outbox is full")
         case .idsFull: .full(.ids, name: "ids-full", title: "The memory for idempotency keys is full")
         case .notUpgraded:

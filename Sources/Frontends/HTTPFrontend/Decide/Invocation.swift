@@ -8,7 +8,7 @@ struct Invocation {
     /// Where its id comes from.
     enum Origin {
         case caller
-        /// A client has drawn it. Only a meter uses it.
+        /// A client has drawn it. Only a meter or a very slow rate uses it.
         case automatic
         /// The same, but it has also come as the idempotency key, so any rule uses it.
         case insisted
@@ -60,9 +60,9 @@ struct Invocation {
     }
 
     /// What a call for these keys takes to the log; nil if its automatic id is ignored.
-    func used(by directory: RuleDirectory?, isMetered: (RuleDirectory) -> Bool) -> Invocation? {
+    func used(by directory: RuleDirectory?, usesAutomaticIDs: (RuleDirectory) -> Bool) -> Invocation? {
         guard origin != .caller else { return self }
-        guard let directory, origin == .insisted || isMetered(directory) else { return nil }
+        guard let directory, origin == .insisted || usesAutomaticIDs(directory) else { return nil }
         var used: Invocation = self
         used.key = key.automatic
         return used

@@ -3,8 +3,7 @@ import Synchronization
 
 /// The HTTP requests that wait for a decision of the runtime.
 ///
-/// Their number is limited by the number of connections: each has one request, which makes one call, or one for each
-/// descriptor or each call of a batch.
+/// Their number is limited by the number of connections, each of which has one request, and by the ``BatchDoor``.
 final class PendingDecisions: DecisionSink {
     /// Requests that were submitted together, and are answered together.
     private struct Group {
@@ -49,7 +48,10 @@ final class PendingDecisions: DecisionSink {
                 state.groups[state.nextGroup] = group
                 return state.nextGroup * Self.places
             }
-            for place in numbered.indices { numbered[place].number = first + UInt64(place) }
+            let hangUp: HangUp? = RequestLoop.hangUp
+            for place in numbered.indices {
+                (numbered[place].number, numbered[place].hangUp) = (first + UInt64(place), hangUp)
+            }
             handler.submit(numbered, to: self)
         }
         return answers.compactMap(\.self)

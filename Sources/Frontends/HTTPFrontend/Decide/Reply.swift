@@ -10,6 +10,15 @@ enum Reply {
     case json(ByteBuffer, isReplayed: Bool)
     case problem(Problem)
 
+    /// Whether it says that its call has passed before, or that nobody could tell.
+    var tellsOfRepeat: Bool {
+        switch self {
+        case .decision(_, let decision, _): decision.isReplayed
+        case .json(_, let isReplayed): isReplayed
+        case .problem(let problem): problem.status.kind != .clientError
+        }
+    }
+
     func response(to head: some CallHead) -> Response {
         switch self {
         case .decision(let answer, let decision, let extras): answer.response(decision, to: head, with: extras)

@@ -18,11 +18,7 @@ struct Reserver: Sendable {
             .billingProgress(billsProgress)
         return CheckedCall(resolved.named(call, in: acquirer.path.directory)) { [resolved] answer throws(Problem) in
             let decision: Decision = answer.decision
-            if decision.cause == .overloaded {
-                throw Problem.unavailable(
-                    "too many reservations are open, or too many requests are waiting at this node",
-                    remedy: "commit or cancel some, or try again later")
-            }
+            if decision.cause == .overloaded { throw .overloaded(.reservations) }
             if let cause = decision.cause { throw Acquirer.problem(cause) }
             return resolved.reply(
                 to: answer, reservation: decision.isAllowed ? String(answer.joint?.reservation ?? id, radix: 16) : nil)

@@ -35,7 +35,7 @@ struct ResolvedCall {
     /// Gives it its caller's id, unless that is an automatic one which its rules ignore.
     mutating func identify(as given: Invocation?, in directory: RuleDirectory?) throws(Problem) {
         if given == nil, labels != nil { throw .labelsWithoutKey }
-        invocation = given?.used(by: directory) { [permits] in $0.isMetered(permits) }
+        invocation = given?.used(by: directory) { [permits] in $0.usesAutomaticIDs(permits) }
         guard invocation?.key.isAutomatic == true else { return }
         for i in parts.indices { parts[i].answer.isRemembered = true }
     }

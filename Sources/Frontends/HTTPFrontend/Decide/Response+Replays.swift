@@ -11,14 +11,22 @@ extension Response {
     }
 }
 
+extension CallHead {
+    /// Whether a call that has this problem may repeat one that an earlier version of its rule has let pass.
+    func mayRepeat(despite problem: Problem) throws(Problem) -> Bool {
+        guard problem.status == .unprocessableContent, let id = try invocation(isUndoable: false) else { return false }
+        // A client that has drawn the id undoes its earlier attempts.
+        return id.origin != .automatic
+    }
+}
+
 extension Acquirer {
     /// Answers a call. If its rule rejects its plan or cost, it may still repeat one that an earlier version let pass.
     func answer(_ head: some CallHead, by respond: (Acquirer) async throws -> Response) async throws -> Response {
         do {
             return try await respond(self)
-        } catch let problem as Problem where problem.status == .unprocessableContent {
-            // A client that has drawn the id undoes its earlier attempts.
-            guard let id = try head.invocation(isUndoable: false), id.origin != .automatic else { throw problem }
+        } catch let problem as Problem {
+            guard try head.mayRepeat(despite: problem) else { throw problem }
             var recalling: Acquirer = self
             recalling.findsOnlyRepeats = true
             do {

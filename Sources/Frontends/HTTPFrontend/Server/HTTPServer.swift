@@ -190,7 +190,9 @@ public final class HTTPServer: Service {
                 return try await HTTPServer.read(requests, maximum: maximum, into: memory)
             }
         }
-        if let length = response.body.contentLength, length > BufferBudget.freeBytes {
+        // Calls have counted by now, so their answer is not replaced if the connection can take it.
+        let mayBeReplaced: Bool = !head.isCall || !requests.channel.isWritable
+        if let length = response.body.contentLength, length > BufferBudget.freeBytes, mayBeReplaced {
             if let problem = memory.holdResponse(length) { response = problem.response }
         }
         memory.endPage()

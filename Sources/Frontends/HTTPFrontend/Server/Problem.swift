@@ -101,6 +101,13 @@ struct Problem: Error, Equatable {
             headers: [HTTPField(name: .retryAfter, value: String(seconds))])
     }
 
+    /// A response with status 503 for a call that a flood has kept out.
+    static func overloaded(_ shortage: Shortage = .time) -> Problem {
+        Problem(
+            status: .serviceUnavailable, name: "overloaded", title: "The node is overloaded", detail: shortage.detail,
+            remedy: shortage.remedy, headers: [HTTPField(name: .retryAfter, value: "1")])
+    }
+
     /// A response with status 503 that a quick repeat would get again.
     static func full(_ shortage: Shortage, name: String, title: String) -> Problem {
         Problem(

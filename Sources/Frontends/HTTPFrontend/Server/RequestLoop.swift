@@ -1,5 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP1
 import NIOHTTPTypes
@@ -12,6 +13,9 @@ import NIOHTTPTypes
 final class RequestLoop: @unchecked Sendable {
     /// Answers a request, and returns whether the connection stays open.
     typealias Responder = @Sendable (HTTPRequest, RequestLoop) async throws -> Bool
+
+    /// That of the connection whose request the current task answers.
+    @TaskLocal static var hangUp: HangUp?
 
     let channel: any Channel
     private let loop: LoopExecutor
@@ -36,7 +40,7 @@ final class RequestLoop: @unchecked Sendable {
         try await connection.executeThenClose { inbound, outbound in
             let requests = RequestLoop(connection.channel, inbound, outbound)
             do {
-                try await withTaskExecutorPreference(requests.loop) { while try await requests.answerNext(respond) {} }
+                try await withTaskExecutorPreference(requests.loop) { try await requests.answerAll(respond) }
             } catch is HTTPParserError {
                 let head = HTTPResponse(status: .badRequest, headerFields: [.connection: "close", .contentLength: "0"])
                 try await outbound.write(contentsOf: [.head(head), .end(nil)])
@@ -44,6 +48,13 @@ final class RequestLoop: @unchecked Sendable {
             outbound.finish()
             try await requests.channel.closeFuture.get()
         }
+    }
+
+    private func answerAll(_ respond: @escaping Responder) async throws {
+        let hangUp: HangUp? = try? await channel.eventLoop.submit { [channel] in
+            try channel.pipeline.syncOperations.handler(type: AcquireHandler.self).hangUp
+        }.get()
+        try await RequestLoop.$hangUp.withValue(hangUp) { while try await answerNext(respond) {} }
     }
 
     /// Answers a request, or skips an unread part of the previous one. Returns whether more may follow.

@@ -1,4 +1,5 @@
 import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 import Synchronization
 
@@ -20,15 +21,17 @@ final class RequestMemory: Sendable {
     }
 
     /// Reports the current size of the request's body. Throws if the node needs the memory for other requests.
-    func holdRequest(_ bytes: Int) throws(Problem) { try hold(bytes) }
+    func holdRequest(_ bytes: Int) throws(Problem) { if !hold(bytes) { throw .overloaded(.buffers) } }
 
     /// Reports the size of the response, which replaces the request's body. Returns the problem to answer with instead
     /// if the node needs the memory for others.
     func holdResponse(_ bytes: Int) -> Problem? {
         isAnswering.store(true, ordering: .sequentiallyConsistent)
-        do { try hold(bytes) } catch { return error }
-        return nil
+        return hold(bytes) ? nil : .dismissed(.memory)
     }
+
+    /// Ends the request's allotment, since its body is whole and the ``BatchDoor`` limits it from now on.
+    func handOverToDoor() { _ = hold(0) }
 
     /// Waits until the request may make a large page. It keeps that place until ``endPage()`` or ``end()``.
     func beginPage(in queue: PageQueue) async {
@@ -46,14 +49,13 @@ final class RequestMemory: Sendable {
         _ = allotment.withLock { $0.hold(0) { {} } }
     }
 
-    private func hold(_ bytes: Int) throws(Problem) {
-        let isHeld = allotment.withLock { allotment in
+    private func hold(_ bytes: Int) -> Bool {
+        allotment.withLock { allotment in
             allotment.hold(bytes) {
                 // Weak, because the budget keeps this closure until the allotment ends.
                 { [weak self] in self?.evict() }
             }
         }
-        guard isHeld else { throw .dismissed(.memory) }
     }
 
     private func evict() {
@@ -67,6 +69,6 @@ final class RequestMemory: Sendable {
 
     /// Throws if the node has needed the memory for other requests meanwhile.
     func check() throws(Problem) {
-        if isEvicted.load(ordering: .sequentiallyConsistent) { throw .dismissed(.memory) }
+        if isEvicted.load(ordering: .sequentiallyConsistent) { throw .overloaded(.buffers) }
     }
 }

@@ -45,8 +45,9 @@ struct Router: Sendable {
             }
             if head.path == Route.batch.rawValue, head.method == .post {
                 try caller(of: head).need(.decide)
-                return try await BatchRoute(acquirer: acquirer, client: channel).respond(
-                    to: head, body(BatchScanner.maximumBytes))
+                return try await BatchRoute(acquirer: acquirer, client: channel).respond(to: head) {
+                    try await body(BatchScanner.maximumBytes)
+                }
             }
             if let check = CheckRequest(head) {
                 response = try await checker.respond(to: check, head, client: channel)

@@ -262,6 +262,7 @@ final class NodeDriver: @unchecked Sendable {
         if runtime.hasReturnedTurns { path.wakeGivenUpTurns() }
         publishState(now)
         observer.tick(&runtime, log: wal, transport: transport, now: now)
+        if let rules = observer.takeOverloadedRules() { announce { $0.overloadChanged(to: rules) } }
         refusals.tick(now: now)
         recorder.tick(transport, now: now)
     }
@@ -422,6 +423,8 @@ final class NodeDriver: @unchecked Sendable {
         for (number, answer) in outputs.keyAnswers { keyCallers.answer(number, answer) }
         for (number, answer) in outputs.journalAnswers { journalCallers.answer(number, answer) }
         for event in outputs.events { log(event) }
+        for (rule, calls) in outputs.overloads { path.overloads.add(calls, to: rule, in: runtime.directory) }
+        if outputs.hasMoreWork { waker.wake() }
         if drained != nil, runtime.hasDrained { endDraining() }
         outputs.removeAll()
         spareOutputs = consume outputs

@@ -35,6 +35,10 @@ struct KnownNodes: Equatable, Sendable {
     mutating func rulesFileChanged(isRefused: Bool) { own.isRulesFileRefused = isRefused }
     mutating func folderChanged(to span: FolderSpan) { own.folder = span }
 
+    mutating func overloadChanged(to rules: [String]) {
+        own.overloadedRules = Array(rules.prefix(NodeFacts.maximumOverloadedRules))
+    }
+
     mutating func wantRenewal(at index: LogIndex) { own.wantedRenewal = max(own.wantedRenewal, index) }
 
     mutating func refused(unsupported: [String], more: UInt8) {

@@ -36,6 +36,15 @@ extension NodeDriver {
         }
     }
 
+    /// A sentence for each rule whose calls one of these nodes refuses for overload.
+    func overloadProblems(at nodes: [NodeID]) -> [String] {
+        let rules: [String] = nodes.flatMap { node in knownNodes.withLock { $0[node]?.overloadedRules ?? [] } }
+        return Set(rules).sorted().map {
+            "The rule '\($0)' has more calls than the cluster can decide, so some are refused as overloaded. "
+                + "'millrace top' shows its busiest keys."
+        }
+    }
+
     /// What Redis clients have sent to these nodes in vain, in sentences for operators. Each request is named once.
     func unsupportedNotices(at nodes: [NodeID]) -> [String] {
         var seen: Set<Substring> = []

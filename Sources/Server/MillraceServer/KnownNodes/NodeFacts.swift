@@ -1,4 +1,5 @@
 import MillraceBasics
+import MillraceLimiterCore
 import MillraceNodeRuntime
 import MillraceRESPFrontend
 import WriteAheadLog
@@ -15,8 +16,9 @@ import WriteAheadLog
 ///     rulesFile    UInt8           1 if it is invalid or refused
 ///     folder       two UInt64      the oldest entry in its data folder, and that of its newest snapshot
 ///     renewal      UInt64          the entry at which it asks all nodes to renew their folders
+///     overloaded   counted texts   the rules whose calls it refuses for overload; left out if there is none
 ///
-/// A starting node leaves out the last two fields, and later versions may add fields at the end.
+/// A starting node leaves out the last three fields, and later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
     /// Whether Redis clients should use the node. A process goes through the phases in this order.
     enum Phase: UInt8, Sendable {
@@ -38,6 +40,9 @@ struct NodeFacts: Equatable, Sendable {
     /// Nil until the node has told it.
     var folder: FolderSpan?
     var wantedRenewal: LogIndex = 0
+    var overloadedRules: [String] = []
+
+    static let maximumOverloadedRules: Int = 4
 
     /// Nodes do not finish a digest at the same moment, so the one before is needed too.
     static let maximumDigests: Int = 2
@@ -67,6 +72,7 @@ struct NodeFacts: Equatable, Sendable {
         writer.write(isRulesFileRefused)
         guard let folder else { return writer.bytes }
         for index in [folder.oldest, folder.snapshot, wantedRenewal] { writer.write(index) }
+        if !overloadedRules.isEmpty { writer.write(each: overloadedRules) { $0.write($1) } }
         return writer.bytes
     }
 }
@@ -100,6 +106,11 @@ extension NodeFacts {
         isRulesFileRefused = try reader.readBool()
         folder = try? FolderSpan(oldest: reader.read(), snapshot: reader.read())
         wantedRenewal = (try? reader.read()) ?? 0
+        let rules: [String]? = try? reader.readEach(limit: Self.maximumOverloadedRules, bytesEach: 4) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> String in
+            try reader.readString(limit: Rule.maximumNameLength)
+        }
+        overloadedRules = (rules ?? []).filter { $0.utf8.allSatisfy { (0x20...0x7E).contains($0) } }
     }
 
     /// Whether a text has only the characters of versions and addresses.

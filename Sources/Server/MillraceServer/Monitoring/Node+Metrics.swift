@@ -39,7 +39,7 @@ extension Node {
         metrics.add(
             driver.unsupportedRequests.withLock { $0 }, plainCommands: driver.plainCommandCount.load(ordering: .relaxed)
         )
-        metrics.add(traffic, inPlace: path.decisionsByRule)
+        metrics.add(traffic, inPlace: path.decisionsByRule, overloads: path.overloads.byRule)
         metrics.add(takeoversOf: view.ownerCounters, syncsOf: driver.logStatistics)
         metrics.add(
             BudgetsUsed(

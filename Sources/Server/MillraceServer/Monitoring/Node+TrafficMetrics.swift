@@ -22,11 +22,13 @@ struct BudgetsUsed {
 extension MetricsText {
     /// Adds the decisions by rule. Only rules become labels, never keys: there are at most
     /// ``RuleDirectory/maximumRules``.
-    mutating func add(_ traffic: TrafficFigures, inPlace: [(rule: String, decisions: RuleDecisions)]) {
+    mutating func add(
+        _ traffic: TrafficFigures, inPlace: [(rule: String, decisions: RuleDecisions)], overloads: [String: UInt64]
+    ) {
         let here = Dictionary(inPlace.map { ($0.rule, $0.decisions) }) { $0 &+ $1 }
         let asked = Dictionary(traffic.asked.map { ($0.rule, $0.decisions) }) { $0 &+ $1 }
         // Export every series of a rule in use. Otherwise Prometheus' `rate` would miss the first refusals.
-        for rule in Set(here.keys).union(asked.keys).sorted() {
+        for rule in Set(here.keys).union(asked.keys).union(overloads.keys).sorted() {
             for (by, counted) in [("node", here[rule]), ("owner", asked[rule])] {
                 let decisions = counted ?? RuleDecisions()
                 for (outcome, count) in [
@@ -39,6 +41,9 @@ extension MetricsText {
                         count, "rule=\"\(rule)\",outcome=\"\(outcome)\",by=\"\(by)\"")
                 }
             }
+            counter(
+                "millrace_rejected_total", "Calls that got no verdict. A batch that was refused unread counts as one.",
+                overloads[rule] ?? 0, "rule=\"\(rule)\",reason=\"overloaded\"")
             counter(
                 "millrace_client_tokens_total", "Tokens that embedded clients spent without asking.",
                 here[rule]?.clientTokens ?? 0, "rule=\"\(rule)\"")

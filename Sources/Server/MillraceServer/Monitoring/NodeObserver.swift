@@ -22,6 +22,9 @@ struct NodeObserver {
     private var measured: (rules: [RuleTraffic], delays: DurationHistogram) = ([], DurationHistogram())
     private var measuredAt: ClockTime?
     private var shortage = KeyShortage()
+    private var overloads = OverloadWatch()
+    /// Set when ``OverloadWatch/rules`` has changed.
+    private var overloadedRules: [String]?
     private(set) var history = ClusterHistory()
     private var timeline: [TimelineEntry] = []
     private var isDiskSlow = false
@@ -118,6 +121,7 @@ struct NodeObserver {
         checkDisk(log, transport)
         if measuredAt.map({ now - $0 >= Watch.period }) ?? true {
             checkRoom(&runtime, now: now)
+            checkOverloads(runtime.store.overloads.byRule, now: now)
             measure(runtime, transport: transport, now: now)
         }
         let work = watch.tick(now: now)
@@ -185,6 +189,20 @@ struct NodeObserver {
             metadata: ["limit": "\(name)"])
         if notice == .begins { note(.rules, "\(name) has no room for new keys") }
     }
+
+    private mutating func checkOverloads(_ totals: [String: UInt64], now: ClockTime) {
+        let before: [String] = overloads.rules
+        for rule in overloads.read(totals, now: now).prefix(NodeFacts.maximumOverloadedRules) {
+            logger.warning(
+                "a rule has more calls than the cluster can decide, so this node refuses some: look for a flood",
+                metadata: ["rule": "\(rule)"])
+            note(.rules, "node \(node) refuses calls of the rule '\(rule)' for overload")
+        }
+        if overloads.rules != before { overloadedRules = overloads.rules }
+    }
+
+    /// The rules that are overloaded now; nil if they are the same as at the last call.
+    mutating func takeOverloadedRules() -> [String]? { overloadedRules.take() }
 
     /// The log knows only its last sync, so this must run at every tick.
     private mutating func checkDisk(_ log: WriteAheadLog, _ transport: PeerTransport) {
