@@ -223,6 +223,23 @@ struct SystemTests {
         }
     }
 
+    /// A call that still waited for an hour would exceed the test's time limit.
+    @Test func anOutageAtTheStartStallsOnlyTheFirstCallsOfAServiceThatFailsOpen() async throws {
+        var configuration = MillraceClient.Configuration(nodes: .list(["127.0.0.1:1"]))
+        configuration.startTimeout = .seconds(3_600)
+        let client = try MillraceClient(configuration, logger: quiet)
+        let running = Task { try await client.run() }
+        var codes: Set<MillraceClientError.Code?> = []
+        for _ in 0..<2_000 {
+            do { _ = try await FailOpen.$isSet.withValue(true) { try await client.tryAcquire("api", key: "k") } } catch {
+                codes.insert((error as? MillraceClientError)?.code)
+            }
+        }
+        #expect(codes == [.notConnected])
+        running.cancel()
+        _ = await running.result
+    }
+
     @Test func aClientWithoutAClusterSaysWhy() async throws {
         var configuration = MillraceClient.Configuration(nodes: .list(["127.0.0.1:1"]))
         configuration.startTimeout = .milliseconds(300)

@@ -20,6 +20,7 @@ struct RateLimitMiddlewareTests {
             _ rule: String, key: String, client: String, within time: Duration
         ) async throws -> MillraceClient.HeldSlot {
             #expect(client == expectedClient)
+            if time == .seconds(7) { throw MillraceClientError.tooManySlotRequests }
             if time == .zero { throw MillraceClientError(.noFreeSlot, "all slots are taken") }
             return MillraceClient.HeldSlot(MillraceClient.Slot(number: 0, generation: 1), onEnd: onEnd)
         }
@@ -182,6 +183,13 @@ struct RateLimitMiddlewareTests {
 
     @Test func aFloodDoesNotOpenTheLimit() async throws {
         #expect(try await get("flood", whenUnavailable: .pass).0.status == .serviceUnavailable)
+    }
+
+    @Test(arguments: [("lost", HTTPResponse.Status.ok), ("rich", .serviceUnavailable)])
+    func onlyAnOutageLetsARequestPassWithoutASlot(key: String, expected: HTTPResponse.Status) async throws {
+        let middleware = RateLimitMiddleware<BasicRequestContext>(
+            StandIn(), rule: "api", key: .shared(key), waitingForSlot: .seconds(7), whenUnavailable: .pass)
+        #expect(try await status(through: middleware, middleware) == expected)
     }
 
     @Test func eachOfTwoMiddlewaresNamesItsRule() async throws {

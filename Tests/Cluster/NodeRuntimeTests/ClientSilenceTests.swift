@@ -36,10 +36,31 @@ struct ClientSilenceTests {
         }
 
         func submit(_ request: SlotRequest) { runtime.submit(request, number: 1, timeout: 60 * second, now: now) }
+        /// Asks for a slot for which its caller would wait a minute. Returns whether it is answered within a tick.
+        func claimEndsAtOnce(_ number: UInt64, failsOpen: Bool) -> Bool {
+            let claim = SlotRequest.take(SlotID(high: number, low: 1), rule: "r", key: "k", client: "", wait: 60 * second)
+            runtime.submit(claim, number: number, timeout: 62 * second, failsOpen: failsOpen, now: now)
+            runtime.tick(now: now)
+            return runtime.finish(now: now).slotAnswers.contains { $0.number == number }
+        }
+
         func hear(_ answer: SlotAnswer) throws { try runtime.receive(.slotAnswer(number: 1, answer), now: now) }
         func finish() -> ClientOutputs { runtime.finish(now: now) }
 
         var isNodeSilent: Bool { runtime.isNodeSilent(now: now) }
+    }
+
+    @Test(arguments: [false, true]) func inAKnownOutageAClaimThatFailsOpenDoesNotWait(hasNode: Bool) throws {
+        let client = Client()
+        client.connect()
+        try client.hearRules()
+        #expect(!client.claimEndsAtOnce(1, failsOpen: true))
+        if hasNode { try client.hear(.unavailable(.timeout)) } else { client.disconnect() }
+        client.pass(2 * second)
+        #expect(client.claimEndsAtOnce(2, failsOpen: true) && !client.claimEndsAtOnce(3, failsOpen: false))
+        client.connect()
+        try client.hearRules()
+        #expect(!client.claimEndsAtOnce(4, failsOpen: true))
     }
 
     /// On the second connection, the rules may take longer to arrive than the client waits for an answer.

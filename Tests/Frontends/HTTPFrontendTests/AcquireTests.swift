@@ -336,7 +336,8 @@ import Testing
     }
 
     @Test(arguments: [
-        (Decision.Cause.isolated, "cannot reach the owner"), (.timeout, "the owner of the key did not answer in time"),
+        (Decision.Cause.isolated, "cannot reach the owner"), (.timeout, "the cluster did not answer in time"),
+        (.paused, "has stood still"),
         (.overloaded, "too many requests are waiting"), (.starting, "does not know the rules yet"),
     ]) func requestsWithoutADecisionGet503(cause: Decision.Cause, detail: String) async throws {
         try await Bench.run { bench in
@@ -345,9 +346,11 @@ import Testing
             #expect(answer.status == 503)
             #expect(answer.headers["retry-after"] == "1")
             #expect(answer.headers["content-type"] == "application/problem+json")
-            #expect(
-                answer.body.hasPrefix(
-                    #"{"type":"https://iana.org/assignments/http-problem-types#temporary-reduced-capacity","#))
+            let type =
+                cause == .overloaded
+                ? "urn:millrace:problem:overloaded"
+                : "https://iana.org/assignments/http-problem-types#temporary-reduced-capacity"
+            #expect(answer.body.hasPrefix(#"{"type":"\#(type)","#))
             #expect(answer.body.contains(detail))
         }
     }

@@ -43,7 +43,7 @@ import Testing
             for _ in 0..<2 {
                 let answers = await service.answers(
                     to: Array(repeating: request, count: GubernatorService.freePlaces + 2))
-                #expect(answers?.map(\.error).filter { !$0.isEmpty } == ["too many requests are waiting at this node"])
+                #expect(answers?.map(\.error).filter { !$0.isEmpty } == [Shortage.time.detail])
             }
         }
     }

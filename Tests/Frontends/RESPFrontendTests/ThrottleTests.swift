@@ -217,7 +217,8 @@ import Testing
 
     @Test(arguments: [
         (Decision.Cause.isolated, "-CLUSTERDOWN this node cannot reach the owner of this key", RESPCounter.isolated),
-        (.timeout, "-CLUSTERDOWN the owner of this key did not answer", .timedOut),
+        (.timeout, "-CLUSTERDOWN the cluster did not answer", .timedOut),
+        (.paused, "-CLUSTERDOWN this node has stood still", .isolated),
         (.overloaded, "-CLUSTERDOWN too many requests are waiting", .overloaded),
         (.journalFull, "-CLUSTERDOWN the journal's outbox is full", .overloaded),
         (.starting, "-CLUSTERDOWN this node does not know the rules yet", .starting),

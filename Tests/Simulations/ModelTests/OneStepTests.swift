@@ -82,10 +82,10 @@ struct OneStepTests {
         #expect(winners.count == 15 && Set(page.keys.map { String(decoding: $0.key, as: UTF8.self) }) == winners)
     }
 
-    /// A call takes one place in the queue, whatever its permits.
     @Test(.long) func aCallThatMeetsAFullQueueCountsWholeOrNotAtAll() throws {
         let run = run(Model.Rule("r", quotas: monthly(10)))
-        let (last, directory) = (AccountBatcher.maximumQueued, run.cluster.nodes[0].process!.directory!)
+        // The calls have more permits than can wait at a node's door.
+        let (last, directory) = (15_000, run.cluster.nodes[0].process!.directory!)
         func call(_ number: Int) -> Model.Call {
             .once(id: "\(number)", .acquire((0..<3).map { Model.Permit("r", "\(number).\($0)") }))
         }
@@ -98,7 +98,8 @@ struct OneStepTests {
             to: try (0...last + 2).map { try run.request(for: call($0), in: directory) }, at: 0)
         #expect(answers[0].decision.isAllowed && answers[last + 2].decision.outcome == .unavailable)
         run.cluster.run(for: 2 * ModelRun.second)
-        for number in last - 2...last + 2 {
+        let refused: Int = try #require(answers.firstIndex { !$0.decision.isAllowed })
+        for number in refused - 2...refused + 2 {
             #expect(used(number) == Array(repeating: answers[number].decision.isAllowed ? 1 : 0, count: 3))
             #expect(run.answers(to: call(number), at: 1)[0].status == .ok && used(number) == [1, 1, 1])
         }
