@@ -13,7 +13,8 @@ package struct Flood: Codable, Equatable, Sendable {
         var draws = Draws(seed: seed ^ 0xF100_D000)
         var conditions = Schedule.Conditions()
         conditions.flood = Flood(
-            draws.chance(permille: 600, .schedule) ? .meter : .rate, times: [2, 10, 100, 100][draws.below(4, .schedule)])
+            draws.chance(permille: 600, .schedule) ? .meter : .rate,
+            times: [2, 10, 100, 100][draws.below(4, .schedule)])
         let count: Int = draws.chance(permille: 250, .schedule) ? 5 : 3
         // Each simulated second has 50,000 calls.
         let faultTime: Int64 = max(1, seconds / 2) * 1_000_000_000

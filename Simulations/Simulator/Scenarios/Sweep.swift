@@ -34,7 +34,9 @@ package struct Sweep: Sendable {
     /// The rare paths that a long enough sweep of this profile must have taken.
     package static func required(_ profile: Profile) -> [Marks.Mark] {
         guard profile != .overload else { return typical(of: profile) }
-        return [.memberLeft, .memberJoined, .diskReplaced] + [.quotaAllowance, .keyChanged, .ruleMoved, .loanOfLog, .undone]
+        return [.memberLeft, .memberJoined, .diskReplaced] + [
+            .quotaAllowance, .keyChanged, .ruleMoved, .loanOfLog, .undone,
+        ]
             + (profile == .beyond ? [] : [.audited, .cleanStop, .quotaWindow, .quotasAudited])
             + (profile == .calm ? [] : [.majorityJumped])
             + typical(of: profile)

@@ -13,6 +13,8 @@ extension Mutant {
         Mutant(
             "overload.looks-like-outage",
             "A call that has waited too long in a flood passes by `onIsolation` (design, \"Overload\").",
-            .expression(".refuse(arrival, rule: rule)", becomes: "Step.giveUp(arrival)", within: ".isRefused: .refuse(arrival, rule: rule)", in: doors)),
+            .expression(
+                ".refuse(arrival, rule: rule)", becomes: "Step.giveUp(arrival)",
+                within: ".isRefused: .refuse(arrival, rule: rule)", in: doors)),
     ]
 }

@@ -101,7 +101,8 @@ struct PendingSlotRequests {
     mutating func takeOverdue(isCutOff: Bool, now: ClockTime) -> [UInt64] {
         guard !entries.isEmpty else { return [] }
         let isOutage: Bool = isCutOff || isFailing
-        let overdue = entries.filter { $0.value.until <= now || isOutage && $0.value.untilInOutage <= now }.keys.sorted()
+        let overdue = entries.filter { $0.value.until <= now || isOutage && $0.value.untilInOutage <= now }.keys
+            .sorted()
         for number in overdue {
             if number < PendingSlotRequests.firstWithoutCaller {
                 withdraw(number, now: now)

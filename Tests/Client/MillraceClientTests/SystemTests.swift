@@ -231,7 +231,8 @@ struct SystemTests {
         let running = Task { try await client.run() }
         var codes: Set<MillraceClientError.Code?> = []
         for _ in 0..<2_000 {
-            do { _ = try await FailOpen.$isSet.withValue(true) { try await client.tryAcquire("api", key: "k") } } catch {
+            do { _ = try await FailOpen.$isSet.withValue(true) { try await client.tryAcquire("api", key: "k") } } catch
+            {
                 codes.insert((error as? MillraceClientError)?.code)
             }
         }

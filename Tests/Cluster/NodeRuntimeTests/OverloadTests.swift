@@ -30,7 +30,9 @@ struct OverloadTests {
         script.cluster.scriptAnswers!.decided.filter { $0.key >= 10 }.map(\.value.decision)
     }
 
-    private func slowDisks(_ script: Script, by time: Int64) { for node in script.cluster.nodes { node.extraSync = time } }
+    private func slowDisks(_ script: Script, by time: Int64) {
+        for node in script.cluster.nodes { node.extraSync = time }
+    }
 
     @Test(.slow) func whatIsRefusedHasNotCountedAndOtherCallsPass() throws {
         let script = Script([try meter(), try meter("quiet")])
@@ -55,7 +57,9 @@ struct OverloadTests {
             script.cluster.act(0) { runtime, _ in _ = runtime.transferLeadership(to: nil) }
             script.cluster.run(for: second)
         }
-        script.cluster.partition([[script.cluster.leader!], script.cluster.living.filter { $0 != script.cluster.leader }])
+        script.cluster.partition([
+            [script.cluster.leader!], script.cluster.living.filter { $0 != script.cluster.leader },
+        ])
         flood(3 * Doors.window, script)
         script.cluster.run(for: 2 * second)
         #expect(decisions(script).count(where: \.isAllowed) == 3 * Doors.window)

@@ -46,14 +46,16 @@ import Testing
 
     @Test(arguments: [
         (#"{"rate":"1/day"}"#, true), (#"{"rate":"1/day","plans":{"pro":{"rate":"9/day"}}}"#, true),
-        (#"{"rate":"1/day","plans":{"pro":{"rate":"9/s"}}}"#, false), (#"{"rate":"1/day","countedBy":"owners"}"#, false),
+        (#"{"rate":"1/day","plans":{"pro":{"rate":"9/s"}}}"#, false),
+        (#"{"rate":"1/day","countedBy":"owners"}"#, false),
     ])
     func aRuleWithOnlyRareTokensUsesItToo(fields: String, usesIt: Bool) async throws {
         try await Till.run { (till) async throws in
             try till.bench.handler.put([RuleFile.parseOne(json: fields, file: "test", name: "rare")])
             let body: String = #"{"rule":"rare","key":"k"}"#
             let statuses: [Int] = try await [post("acquire", body, till).status, post("acquire", body, till).status]
-            #expect(statuses == [200, usesIt ? 200 : 429] && (till.bench.handler.home(ofRule: "rare") != nil) == usesIt)
+            #expect(
+                statuses == [200, usesIt ? 200 : 429] && (till.bench.handler.home(ofRule: "rare") != nil) == usesIt)
         }
     }
 

@@ -19,7 +19,8 @@ struct PipelineTests {
         options.maximumWaiting = 4 * ConnectionMailbox.crowd
         let connection = try VirtualConnection(options)
         func send(_ numbers: Range<Int>) throws -> Int {
-            try connection.channel.writeInbound(ByteBuffer(string: numbers.map { "MR.ACQUIRE api k\($0)\r\n" }.joined()))
+            try connection.channel.writeInbound(
+                ByteBuffer(string: numbers.map { "MR.ACQUIRE api k\($0)\r\n" }.joined()))
             connection.channel.embeddedEventLoop.run()
             return connection.node.limiter.heldCount
         }

@@ -26,7 +26,8 @@ struct PauseWatch {
 
     /// Whether such a call must not count.
     func isTooOld(_ request: PendingRequest, in directory: RuleDirectory, now: ClockTime) -> Bool {
-        request.isAbandoned || wokeAt.map { now - $0 < Self.readingTime } == true && request.mayCountTwice(in: directory)
+        request.isAbandoned
+            || wokeAt.map { now - $0 < Self.readingTime } == true && request.mayCountTwice(in: directory)
     }
 }
 

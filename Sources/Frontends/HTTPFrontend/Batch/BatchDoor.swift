@@ -81,7 +81,9 @@ final class BatchDoor: Sendable {
             (state.left, state.isOpeningDue) = (0, false)
             return leaving
         }
-        for (item, _, fate) in leaving { item.waiter.resume(returning: fate == .enters ? .entersLate : .hasWaitedInVain) }
+        for (item, _, fate) in leaving {
+            item.waiter.resume(returning: fate == .enters ? .entersLate : .hasWaitedInVain)
+        }
     }
 
     private static func now(on loop: any EventLoop) -> ClockTime { ClockTime(ns: Int64(loop.now.uptimeNanoseconds)) }

@@ -89,7 +89,9 @@ struct BatchRoute: Sendable {
     }
 
     /// Asks whether a call that its rule rejects repeats one that an earlier version has let pass.
-    private func recall(_ call: JoinedCall, rejectedWith problem: Problem, asking asked: inout [PendingRequest]) -> Begun {
+    private func recall(_ call: JoinedCall, rejectedWith problem: Problem, asking asked: inout [PendingRequest])
+        -> Begun
+    {
         guard (try? call.mayRepeat(despite: problem)) == true else { return .wrong(problem) }
         var recalling: BatchRoute = self
         recalling.route.acquirer.findsOnlyRepeats = true
@@ -106,7 +108,9 @@ struct BatchRoute: Sendable {
         switch try acquirer.step(call.body, by: call.invocation(isUndoable: true)) {
         case .decided(let decision, let answer): return .one(answer, decision)
         case .undecided(let request, let answer):
-            guard request.maximumWait == 0 else { throw Patience.needsWait(request.maximumWait, since: Patience.inBatch) }
+            guard request.maximumWait == 0 else {
+                throw Patience.needsWait(request.maximumWait, since: Patience.inBatch)
+            }
             asked.append(request)
             return .one(answer, nil)
         case .permits(let resolved):
