@@ -39,7 +39,7 @@ struct ClientSilenceTests {
         /// Asks for a slot for which its caller would wait a minute. Returns whether it is answered within a tick.
         func claimEndsAtOnce(_ number: UInt64, failsOpen: Bool) -> Bool {
             let claim = SlotRequest.take(
-                SlotID(high: number, low: 1), rule: "r", key: "k", client: "", wait: 60 * second)
+                SlotID(high: number, low: 1), rule: "r", key: [1], client: "", wait: 60 * second)
             runtime.submit(claim, number: number, timeout: 62 * second, failsOpen: failsOpen, now: now)
             runtime.tick(now: now)
             return runtime.finish(now: now).slotAnswers.contains { $0.number == number }

@@ -42,7 +42,9 @@ struct MetricsTextTests {
         var metrics = MetricsText()
         let traffic = TrafficFigures(
             asked: [("api", RuleDecisions(allowed: 1))], smallestShares: [], delays: Latencies(), widestBracket: 0)
-        metrics.add(traffic, inPlace: [])
+        metrics.add(traffic, inPlace: [], overloads: ["flooded": 3])
+        #expect(metrics.text.contains(#"millrace_rejected_total{rule="api",reason="overloaded"} 0"#))
+        #expect(metrics.text.contains(#"millrace_rejected_total{rule="flooded",reason="overloaded"} 3"#))
         #expect(metrics.text.contains(#"millrace_decisions_total{rule="api",outcome="limited",by="node"} 0"#))
         #expect(metrics.text.contains(#"millrace_client_tokens_total{rule="api"} 0"#))
     }
