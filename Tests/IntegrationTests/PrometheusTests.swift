@@ -101,11 +101,12 @@ extension SystemTests {
             }) { cluster, prometheus, client in
                 defer { disk = nil }
                 // Only `promtool` tests these. They need a full disk, a certificate, a rules file, another release, a
-                // wrong clock, or a flood of ids or of lines.
+                // wrong clock, or a flood of calls, ids or lines.
                 let expected = try Self.alerts().subtracting([
                     "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
                     "MillraceMixedVersions", "MillraceClusterClockAhead", "MillraceClusterClockOff",
                     "MillraceNoRoomForIds", "MillraceJournalBehind", "MillraceJournalFull", "MillraceReplicasDiffer",
+                    "MillraceOverloaded",
                 ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {

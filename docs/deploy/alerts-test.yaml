@@ -37,6 +37,18 @@ tests:
               runbook: runbook.md#millracenoleader
   - interval: 15s
     input_series:
+      - {series: 'millrace_rejected_total{instance="a", rule="search", reason="overloaded"}', values: '0+100x20'}
+      - {series: 'millrace_rejected_total{instance="a", rule="login", reason="overloaded"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MillraceOverloaded
+        exp_alerts:
+          - exp_labels: {rule: search, severity: warning}
+            exp_annotations:
+              summary: "the rule search has more calls than the cluster can decide"
+              runbook: runbook.md#millraceoverloaded
+  - interval: 15s
+    input_series:
       - {series: 'millrace_replica_differs{instance="a"}', values: '1x20'}
       - {series: 'millrace_replica_differs{instance="b"}', values: '0x20'}
     alert_rule_test:

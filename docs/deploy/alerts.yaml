@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leaves {{ $value | humanizePercentage }} of the requests undecided"
           runbook: runbook.md#millraceundecided
+      - alert: MillraceOverloaded
+        expr: sum by (rule) (rate(millrace_rejected_total{reason="overloaded"}[5m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the rule {{ $labels.rule }} has more calls than the cluster can decide"
+          runbook: runbook.md#millraceoverloaded
       - alert: MillraceIsolated
         expr: increase(millrace_isolated_total[5m]) > 0
         for: 1m

@@ -148,7 +148,11 @@ extension Door<Doors.Arrival> {
 }
 
 extension PendingRequest {
-    fileprivate var weight: Int { max(1, joint?.permits.count ?? 1) }
+    /// A long key counts for the memory that it takes.
+    fileprivate var weight: Int {
+        guard let joint else { return 1 + keyBytes.count / 512 }
+        return max(1, joint.permits.reduce(0) { $0 + 1 + $1.key.count / 512 })
+    }
 
     /// Whether both would wait in the same line.
     fileprivate func waitsLike(_ other: PendingRequest) -> Bool {
