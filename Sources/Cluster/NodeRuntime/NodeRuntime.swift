@@ -42,14 +42,15 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         self.store = store
         store.keepRefusals()
         owner = Owner(processID: replica.processID)
+        let nodes: Int = max(1, replica.raft.voters.count, configuration.founders.count)
         holder = Holder(
-            .node(ofCluster: max(1, replica.raft.voters.count, configuration.founders.count)),
+            .node(ofCluster: nodes),
             seed: seeds.next() ^ configuration.incarnation,
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
         let timeouts = AccountBatcher.Timeouts(callers: configuration.timing.requestTimeout)
         accounts = AccountProposer(process: replica.processID, timeouts: timeouts)
         changes = PendingChanges(timeout: configuration.timing.ticks(timeouts.change))
-        doors = Doors(timeout: configuration.timing.requestTimeout)
+        doors = Doors(timeout: configuration.timing.requestTimeout, nodes: nodes)
         slots = NodeSlots(incarnation: configuration.incarnation)
         let forms: Bool = restored.isBlank && !configuration.founders.isEmpty
         standing = NodeStanding(

@@ -18,8 +18,13 @@ struct DoorTests {
         /// Lets time pass, and then makes so much room.
         mutating func open(after milliseconds: Int64, room: Int) -> [Door<String>.Leaving] {
             now = now + milliseconds * 1_000_000
-            door.follow(backlog: 0)
-            return door.open(backlog: door.room - room, now: now)
+            // The first opening may only shrink the window.
+            var leaving: [Door<String>.Leaving] = []
+            for _ in 0..<2 where !leaving.contains(where: { $0.fate == .enters }) {
+                door.follow(backlog: 0)
+                leaving += door.open(backlog: door.room - room, now: now)
+            }
+            return leaving
         }
     }
 
@@ -79,8 +84,8 @@ struct DoorTests {
         #expect(waits == [false, true])
     }
 
-    @Test(arguments: [(perSecond: 40, window: 20), (400, 64), (2_000, 250), (100_000, 512)])
-    func theWindowFollowsTheSpeedOfTheStage(perSecond: Int, window: Int) {
+    @Test(arguments: [(perSecond: 40, window: 20), (100, 50), (100_000, 64)])
+    func onlyASlowStageGetsASmallerWindow(perSecond: Int, window: Int) {
         var stage = Stage()
         stage.door = Door(window: 64, capacity: 1_000_000, timeout: 1_000_000_000)
         // Each step lets in one item, which is the work of 50 ms.

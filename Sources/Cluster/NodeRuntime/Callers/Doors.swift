@@ -47,15 +47,19 @@ struct Doors: ~Copyable {
     /// Until then, a timeout is due to a time without a leader.
     private var blamesOutageUntil: ClockTime = .distantPast
 
-    /// The usual number of permits behind a door: enough for two large batches in flight.
-    static let window: Int = 2_048
+    /// The usual number of permits behind a door in a cluster of three. On one machine, a third of it keeps the cluster
+    /// busy. A quiet rule's call waits for about three windows of each node, since each step of its commit finds a node
+    /// busy. So more nodes get smaller ones.
+    static let window: Int = 1_024
     /// The number of permits that may wait at a door.
     static let capacity: Int = 32_768
 
-    init(timeout: Int64) {
+    init(timeout: Int64, nodes: Int) {
         self.timeout = timeout
-        log = Door(window: Doors.window, capacity: Doors.capacity, timeout: timeout)
-        owners = Door(window: Doors.window, capacity: Doors.capacity, timeout: timeout)
+        // Nodes that are far apart have a longer timeout, and need more calls on their way.
+        let window: Int = Doors.window * Int(min(8, max(1, timeout / 1_000_000_000))) * 3 / max(3, nodes)
+        log = Door(window: window, capacity: Doors.capacity, timeout: timeout)
+        owners = Door(window: window, capacity: Doors.capacity, timeout: timeout)
     }
 
     var areClear: Bool { log.isClear && owners.isClear }

@@ -1,8 +1,9 @@
-/// How much work a ``Door`` lets into its stage at a time. It follows the speed at which the stage takes work.
+/// How much work a ``Door`` lets into its stage at a time. It shrinks if the stage is so slow that work would time out
+/// inside.
 ///
-/// Say that the timeout is 1 s and the usual size 2,048. A stage that takes 100,000 calls a second gets 12,500, which
-/// keep it busy for an eighth of a second. One that takes 10,000 keeps the usual size, since a slow disk or a far
-/// region would take even fewer with less. One that takes 1,000 gets 500, or its calls would time out inside.
+/// Say that the timeout is 1 s and the usual size 1,024. A stage that takes 1,000 calls a second gets 500. One that
+/// takes 3,000 keeps the usual size, since a slow disk would take even fewer with less. A fast stage gets no more: the
+/// leader's calls are the fastest, so its window would grow at the cost of the other nodes' quiet rules.
 struct DoorWindow: Sendable {
     private let usual: Int
     /// In nanoseconds.
@@ -22,10 +23,9 @@ struct DoorWindow: Sendable {
     /// Call it when the stage has just made room for work that waits.
     mutating func adapt(now: ClockTime) {
         guard now - countedSince >= timeout / 4 else { return }
-        let perTimeout = Int(clamping: Int128(entered) * Int128(timeout) / Int128(now - countedSince))
-        let wanted: Int = max(perTimeout / 8, min(usual, perTimeout / 2))
+        let wanted = Int(clamping: Int128(entered) * Int128(timeout / 2) / Int128(now - countedSince))
         // One pause says little about the speed, so the size only halves.
-        size = min(8 * usual, max(wanted, size / 2, usual / 16))
+        size = min(usual, max(wanted, size / 2, usual / 16))
         (entered, countedSince) = (0, now)
     }
 }
