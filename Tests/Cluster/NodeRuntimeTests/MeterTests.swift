@@ -112,7 +112,7 @@ struct MeterTests {
             script.call(1), automatic(script.call(2), "a"), script.call(4, id: "own"), script.call(1, rule: "guard"),
         ]
         let causes = script.cluster.answers(to: calls, at: node).map(\.decision.cause)
-        #expect(causes.map { $0 == .isolated } == [true, true, false, false])
+        #expect(causes.map { $0 == .paused } == [true, true, false, false])
         script.cluster.run(for: second)
         #expect(script.take(8, at: node).isAllowed && script.used() == [12])
     }
