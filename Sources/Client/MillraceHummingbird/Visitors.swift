@@ -2,6 +2,7 @@ import HTTPTypes
 import Hummingbird
 import Logging
 import MillraceClient
+import MillraceLimiterCore
 import MillraceWire
 import NIOCore
 import Synchronization
@@ -16,10 +17,12 @@ struct Visitors: Sendable {
     private static let hasWarned = Atomic<Bool>(false)
 
     /// The key that counts for the one that the application has found, which may be empty. With the prefixes, no key
-    /// can use up the tokens of another's address.
+    /// can use up the tokens of another's address, or of a customer whose fingerprint a visitor has seen.
     func key(for found: String, of request: Request, context: some RequestContext) throws -> String {
         if found.isEmpty { return try Self.addressPrefix + address(of: request, context: context) }
-        return found.utf8.starts(with: Self.addressPrefix.utf8) ? "header:" + found : found
+        let isAnothers: Bool =
+            found.utf8.starts(with: Self.addressPrefix.utf8) || KeyFingerprint.isFingerprint(found.utf8)
+        return isAnothers ? "header:" + found : found
     }
 
     func address(of request: Request, context: some RequestContext) throws -> String {

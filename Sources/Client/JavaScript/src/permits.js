@@ -8,6 +8,8 @@ import { InvalidCall, warnOnce } from "./errors.js";
 export const EXEMPT = /** @type {API.Exempt} */ (Symbol.for("millrace-client.EXEMPT"));
 
 const ADDRESS_PREFIX = "address:";
+/** The key of an address, or a customer's fingerprint, which a visitor may have seen in a bill. */
+const ANOTHERS_KEY = new RegExp(`^(${ADDRESS_PREFIX}|sha256:[0-9a-f]{32}$)`);
 
 /**
  * Checks the options, and returns a function that finds a request's permits. An exempt request has none.
@@ -47,12 +49,12 @@ export function permitFinder(options) {
   }
 
   /**
-   * The prefixes are those of /v1/check. With them, no key can use up the tokens of another's address.
+   * The prefixes are those of /v1/check. With them, no visitor can use up another's tokens.
    * @type {(found: unknown, visit: Visit) => string}
    */
   function keyOf(found, visit) {
     if ((found ?? "") === "") return ADDRESS_PREFIX + addressOf(visit);
-    if (typeof found === "string") return found.startsWith(ADDRESS_PREFIX) ? `header:${found}` : found;
+    if (typeof found === "string") return ANOTHERS_KEY.test(found) ? `header:${found}` : found;
     throw new InvalidCall(`a request's key must be a string or null, and not of type ${typeof found}`, "invalid-key");
   }
 

@@ -2,6 +2,7 @@
 
 import inspect
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum
@@ -34,6 +35,8 @@ Outcome: TypeAlias = Admission | Rejection | None
 """With None, the request passes uncounted."""
 
 ADDRESS_PREFIX = "address:"
+ANOTHERS_KEY = re.compile(rf"{ADDRESS_PREFIX}|sha256:[0-9a-f]{{32}}\Z")
+"""The key of an address, or a customer's fingerprint, which a visitor may have seen in a bill."""
 WARNING_INTERVAL = 1.0
 FAIL_OPEN_TIMEOUT = DefaultTimeout(2)
 """It outlasts a failover. A visitor who passes in any case should wait no longer."""
@@ -96,12 +99,12 @@ class Gate:
         return [Permit(self.rule, key, await resolve(self.cost, request), await resolve(self.plan, request) or None)]
 
     def _key(self, found: object, request: Request) -> str:
-        """The prefixes are those of /v1/check. With them, no key can use up the tokens of another's address."""
+        """The prefixes are those of /v1/check. With them, no visitor can use up another's tokens."""
         if found is None or found == "":
             return ADDRESS_PREFIX + address_without_key(request, self.proxies)
         if not isinstance(found, str):
             raise InvalidCall(f"a request's key must be a str or None, and not {type(found).__name__}", "invalid-key")
-        return "header:" + found if found.startswith(ADDRESS_PREFIX) else found
+        return "header:" + found if ANOTHERS_KEY.match(found) else found
 
     async def _ask(self, permits: list[Permit], request: Request) -> Outcome:
         labels = fitted(await resolve(self.labels, request))
