@@ -41,7 +41,9 @@ package enum TermsText {
     }
 
     package static func startMonth(_ text: String) throws(Fault) -> Int {
-        guard let month = QuotaText.month(text) else { throw fault(text, "a month, from 1 to 12") }
+        guard let month = QuotaText.month(number(text)?.description ?? text) else {
+            throw fault(text, "a month, from 1 to 12")
+        }
         return month
     }
 
