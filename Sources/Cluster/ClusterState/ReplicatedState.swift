@@ -308,7 +308,11 @@ public struct ReplicatedState: ~Copyable {
 
     /// Begins to look for what these changes would take from keys. Throws if the next entry could not make them.
     package func survey(of changes: [RuleChange]) throws(RuleRefusal) -> LossSurvey {
-        LossSurvey(risks(of: try outcome(of: changes, by: .unknown, at: applied + 1)), in: accounts, after: applied)
+        let next: ChangedRules = try outcome(of: changes, by: .unknown, at: applied + 1)
+        let renamings: [KeyRenaming] = rules.compactMap { old in
+            next.rules.place(ofRule: old.rule.name).flatMap { KeyRenaming(from: old.rule, to: next.rules[$0].rule) }
+        }
+        return LossSurvey(risks(of: next), renamings: renamings, in: accounts, after: applied)
     }
 
     private func risks(of next: ChangedRules) -> [RuleRisk] {

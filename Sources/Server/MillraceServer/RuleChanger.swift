@@ -15,6 +15,9 @@ struct RuleChanger {
     /// Makes all changes or none, and returns the index of their entry. With `force`, they may lose data.
     func change(_ changes: [RuleChange], by author: String, force: Bool) async throws(ControlError) -> UInt64 {
         if force { return try index(of: await driver.change(changes, by: author, when: .always)) }
+        if try await onReplica({ (try? $0.survey(of: changes))?.seeksRenamings == true }) {
+            _ = try await proveHarmless(changes)
+        }
         var result: Completion.Result = await driver.change(changes, by: author, when: .ifHarmless(surveyed: 0))
         for _ in 0..<RuleChanger.maximumSurveys where result == .refused(RuleCondition.needsSurvey) {
             result = await driver.change(

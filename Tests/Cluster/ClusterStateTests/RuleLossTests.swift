@@ -99,6 +99,21 @@ struct RuleLossTests {
         #expect(losses.last?.examples == [Array("cy".utf8)])
     }
 
+    @Test func customersKeepTheirNames() throws {
+        let team: Rule = try Self.rule().keyed(by: .header("X-Team"))
+        let log = Log(team)
+        log.call(["address:192.0.2.7", "sha256:" + String(repeating: "a", count: 32)])
+        #expect(try log.lost(by: .put(team.withSecretKeys)) == [])
+        log.call(["ann"])
+        log.act(.plan("pro"), on: "bob")
+        let survey: LossSurvey = try log.survey(.put(team.withSecretKeys))
+        #expect(survey.seeksRenamings && survey.losses.map(\.kind) == [.names] && survey.losses[0].keys == 2)
+        #expect(try log.lost(by: .put(team.keyed(by: .header("X-Org")))) == [])
+        #expect(try log.lost(by: .put(team.keyed(by: .header("Authorization")))) == [.scheme])
+        // Nodes of the last release apply this entry, so all must.
+        #expect(log.change(.put(team.withSecretKeys), when: .ifHarmless(surveyed: 0)) == nil)
+    }
+
     @Test func aGrantCountsBeforeItIsSpent() throws {
         let log = Log(try Self.rule())
         log.act(.grant(5_000))

@@ -26,6 +26,8 @@ package struct LossSurvey: Sendable {
     private var findings: [Findings]
     /// The place in ``findings`` of each rule, by its hash.
     private var places: [UInt64: Int] = [:]
+    /// By the hash of their rule.
+    private var renamings: [UInt64: KeyRenaming] = [:]
     private var last: BucketID?
 
     /// A step looks at no more names, so that it does not keep its node from its heartbeats.
@@ -34,8 +36,10 @@ package struct LossSurvey: Sendable {
     private static let costOfHoldings: Int = 4
     private static let costOfUsage: Int = 32
 
-    package init(_ risks: [RuleRisk], in table: borrowing AccountTable, after start: LogIndex) {
-        (self.start, isDone, findings) = (start, risks.isEmpty, [])
+    package init(_ risks: [RuleRisk], renamings: [KeyRenaming], in table: borrowing AccountTable, after start: LogIndex)
+    {
+        (self.start, isDone, findings) = (start, risks.isEmpty && renamings.isEmpty, [])
+        for renaming in renamings { self.renamings[table.hash(ofRule: renaming.loss.rule)] = renaming }
         for risk in risks {
             var losses: [RuleLoss] = []
             for kind in risk.kinds {
@@ -53,8 +57,12 @@ package struct LossSurvey: Sendable {
 
     /// What has been found so far.
     package var losses: [RuleLoss] {
-        findings.flatMap(\.losses).filter { if case .journal = $0.kind { true } else { $0.keys > 0 } }
+        let all: [RuleLoss] = findings.flatMap(\.losses) + renamings.values.map(\.loss).sorted { $0.rule < $1.rule }
+        return all.filter { if case .journal = $0.kind { true } else { $0.keys > 0 } }
     }
+
+    /// Whether it looks for a ``KeyRenaming``. The log asks for no such survey.
+    package var seeksRenamings: Bool { !renamings.isEmpty }
 
     /// Looks at the next keys.
     package mutating func advance(in table: borrowing AccountTable) {
@@ -64,6 +72,10 @@ package struct LossSurvey: Sendable {
         isDone = books.store.keys.customers.scanNames(after: last) { id, name in
             guard work < LossSurvey.namesPerStep else { return false }
             work += 1 + (places[name.rule].map { visit(id, name, in: books, for: $0) } ?? 0)
+            if renamings[name.rule]?.loss.isCutShort == false {
+                renamings[name.rule]?.visit(id, named: name, in: books)
+                work += LossSurvey.costOfHoldings + LossSurvey.costOfUsage
+            }
             last = id
             return true
         }

@@ -79,7 +79,7 @@ package struct RuleRisk: Sendable {
             case .olderUsage(let period):
                 guard let end = account.oldestRow(per: period, at: now) else { return false }
                 return now.clock.retentionTime - end >= keptSpan(of: period, ofVisitor: isVisitor) ?? 0
-            case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal: return false
+            case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal, .names, .scheme: return false
             }
         }
     }

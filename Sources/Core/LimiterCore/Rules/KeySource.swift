@@ -29,6 +29,11 @@ public enum KeySource: Hashable, Sendable {
             }
     }
 
+    /// Whether its keys begin with a scheme, as `Bearer abc` does.
+    package var hasScheme: Bool {
+        if case .header(let name) = self { name.lowercased() == "authorization" } else { false }
+    }
+
     /// Whether HTTP allows a field of this name, and it is not too long.
     static func isHeaderName(_ name: String) -> Bool {
         (1...maximumHeaderLength).contains(name.utf8.count)

@@ -16,6 +16,10 @@ public struct RuleLoss: Hashable, Sendable {
         case credits
         /// The journal would no longer explain this period. That needs no keys.
         case journal(Period)
+        /// Fingerprints would replace the keys' names.
+        case names
+        /// The keys would come with a scheme such as `Bearer`, or no longer with one, and so count as other keys.
+        case scheme
     }
 
     public let rule: String
@@ -53,14 +57,19 @@ public struct RuleLoss: Hashable, Sendable {
         case .terms: "\(rule): the own terms of \(count) would be lost"
         case .credits: "\(rule): the credits of \(count) would be lost"
         case .journal(let period): "\(rule): the journal would no longer record the usage per \(period.name)"
+        case .names:
+            "\(rule): fingerprints would replace the names of \(count) for good, unless 'key' has 'secret: false'"
+        case .scheme:
+            "\(rule): \(count) would count under other names, since only Authorization has a scheme in its keys"
         }
     }
 }
 
 extension RuleLoss.Kind {
+    /// Whether it is found by reading a key's usage.
     package var isUsage: Bool {
         switch self {
-        case .usage, .olderUsage: true
+        case .usage, .olderUsage, .names, .scheme: true
         case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal: false
         }
     }

@@ -52,6 +52,8 @@ extension LossList.Entry {
             case .terms: "terms"
             case .credits: "credits"
             case .journal: "journal"
+            case .names: "names"
+            case .scheme: "scheme"
             }
         self.init(
             rule: loss.rule, kind: kind, keys: loss.keys, examples: keys,
