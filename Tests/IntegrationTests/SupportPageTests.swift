@@ -13,6 +13,34 @@ extension SystemTests {
                       {"name":"bulk","rate":"1000000/s"}]}
             """
 
+        @Test("A typed credential is in no URL, and the link has its fingerprint")
+        func credential() throws {
+            try SupportDesk.run(rules: #"{"rules":[{"name":"api","quota":"10/month","key":{"secret":true}}]}"#) {
+                desk in
+                try desk.spend(7, of: "sk_live_1")
+                try desk.open("#list=api") { browser in
+                    try browser.wait(for: "1 key", in: "#find-result")
+                    _ = try browser.run(
+                        """
+                        window.seen = [];
+                        const send = fetch, note = () => seen.push(location.href, document.title);
+                        window.fetch = (url, options) => (note(), seen.push(url), send(url, options));
+                        """)
+                    try browser.type("sk_live_1\n", into: "#find-prefix")
+                    try browser.wait(for: "No such key", in: "#find-result")
+                    try browser.type("sk_live_1\n", into: "#follow-key")
+                    try browser.wait(for: "7 of 10 used", in: "#followed-tokens")
+                    try browser.click("#reset")
+                    try browser.submit(expecting: "Its usage is reset")
+                    let seen: [String] = try #require(try browser.run("return seen") as? [String])
+                    #expect(seen.contains("/v1/key/reset?rule=api") && !seen.contains { $0.contains("sk_") }, "\(seen)")
+                    try browser.reload()
+                    try browser.wait(for: "sha256:992621cb15795f3e17e7e637aad64ef2", in: "#followed-name")
+                    #expect(try browser.console() == [])
+                }
+            }
+        }
+
         @Test("A search opens the rule that refuses the key, and an upgrade offers its other rules")
         func upgrade() throws {
             try SupportDesk.run(rules: Self.rules) { desk in

@@ -1,4 +1,5 @@
 import Foundation
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
@@ -91,7 +92,7 @@ extension SystemTests {
 
         /// Bills a secret key with a cap under two plans, with each step at another node.
         private func expectRows(of key: String, in cluster: ClusterHarness) throws {
-            let query: String = "?rule=rows&key=\(key)"
+            let query: String = "?rule=rows&key=" + KeyText.text(of: KeyFingerprint.name(of: Array(key.utf8)))
             func take(_ cost: Int) -> (line: String, body: String) {
                 ("POST /v1/acquire", #"{"rule":"rows","key":"\#(key)","cost":\#(cost)}"#)
             }

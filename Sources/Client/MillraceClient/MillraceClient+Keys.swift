@@ -107,7 +107,8 @@ extension MillraceClient {
             default: break
             }
         }
-        let name: [UInt8] = lookup.directory?.name(of: Array(key.utf8), inRule: rule) ?? Array(key.utf8)
+        // Only a node can tell whether a secret key is misspelt, so it gets the key and not the fingerprint.
+        let name: [UInt8] = Array(key.utf8)
         return KeyRequest(rule: rule, items: change.actions.map { KeyRequest.Item(key: name, action: $0) }, plan: plan)
     }
 

@@ -42,9 +42,31 @@ extension ReplicatedState {
     /// The same request, with fingerprints if its rule has secret keys, or had when it was deleted.
     package func named(_ request: KeyRequest) -> KeyRequest {
         guard request.others.isEmpty else { return KeyRequest(together: request.parts.map { named($0) }) }
-        let rule: VersionedRule? =
-            rules.place(ofRule: request.rule).map { rules[$0] } ?? deletedRule(named: request.rule)
-        return rule.map { rules.hasSecretKeys($0.rule) } == true ? request.withFingerprints : request
+        return secretSource(ofRule: request.rule) != nil ? request.withFingerprints : request
+    }
+
+    /// Why a request, before it is ``named(_:)``, would miss the secret key that was meant; nil if it would not.
+    package func misspelling(in request: KeyRequest) -> String? {
+        for part in request.parts {
+            guard let source = secretSource(ofRule: part.rule) else { continue }
+            var last: [UInt8]?
+            for key in part.items.map(\.key) + [part.query?.key].compactMap(\.self) where key != last {
+                last = key
+                let fault: String? =
+                    KeySpelling.fault(of: key, from: source)
+                    ?? KeySpelling.fault(of: key) { accounts.account(of: $0, rule: part.rule).name != nil }
+                if let fault { return "\(part.rule): \(fault)" }
+            }
+        }
+        return nil
+    }
+
+    /// Where a rule's keys come from; nil unless they are secret.
+    private func secretSource(ofRule name: String) -> KeySource? {
+        guard let rule = (rules.place(ofRule: name).map { rules[$0] } ?? deletedRule(named: name))?.rule,
+            rules.hasSecretKeys(rule)
+        else { return nil }
+        return (rule.tries.flatMap(rules.place(ofRule:)).map { rules[$0].rule } ?? rule).keySource
     }
 
     /// Takes a credential out of a request that was made under earlier rules. Its caller must then ask again.

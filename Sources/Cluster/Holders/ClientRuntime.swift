@@ -110,7 +110,10 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             guard let request = keyRequests.answered(number) else { return }
             switch answer {
             case .done, .replayed, .refunded:
-                for part in request.parts { holder.forget(after: part, store: store, now: now) }
+                for part in request.parts {
+                    let isSecret: Bool = holder.directory?.hasSecretKeys(rule: part.rule) == true
+                    holder.forget(after: isSecret ? part.withFingerprints : part, store: store, now: now)
+                }
             default: break
             }
             outputs.keyAnswers.append((number, answer))

@@ -108,7 +108,7 @@ test("addresses may be one text, and may have a path", async (t) => {
   assert.deepEqual([a.calls[0].line, b.calls[0].line], ["POST /v1/acquire", "POST /limiter/v1/acquire"]);
 });
 
-test("keys go into the query, and an id is encoded if a header field would change it", async (t) => {
+test("keys are percent-encoded, and so is an id if a header field would change it", async (t) => {
   const node = await mockNode(t, () => ({ body: { changed: 1 } }));
   const client = new Client(node.address, patient);
   for (const [text, key, id] of [
@@ -118,8 +118,26 @@ test("keys go into the query, and an id is encoded if a header field would chang
   ]) {
     await client.setKey("api", text, { plan: null }, { plan: "pro", idempotencyKey: text });
     const call = node.calls.at(-1);
-    assert.deepEqual([call.line, call.id, call.body], [`PUT /v1/key?plan=pro&rule=api&key=${key}`, id, { plan: null }]);
+    assert.deepEqual([call.line, call.id, call.body], ["PUT /v1/key?plan=pro&rule=api", id, { plan: null }]);
+    assert.equal(call.headers["millrace-key"], key);
   }
+});
+
+test("a key is in no URL", async (t) => {
+  const node = await mockNode(t, () => ({ body: { limits: [], deleted: true } }));
+  const client = new Client(node.address, patient);
+  const key = "Bearer sk_1+";
+  await client.keyState("api", key);
+  await client.grant("api", key, 5);
+  await client.reset("api", key);
+  await client.deleteKey("api", key);
+  assert.deepEqual(
+    node.calls.map((call) => [call.line, call.headers["millrace-key"]]),
+    ["GET /v1/key", "POST /v1/key/grant", "POST /v1/key/reset", "DELETE /v1/key"].map((line) => [
+      `${line}?rule=api`,
+      "Bearer%20sk_1%2B",
+    ]),
+  );
 });
 
 test("the token is sent, and shows nowhere", async (t) => {

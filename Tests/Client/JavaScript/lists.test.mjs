@@ -36,7 +36,10 @@ test("an export that cannot be complete fails, unless a partial one will do", as
 test("nothing is missing from all that is kept", async (t) => {
   const { client, node } = await setUp(t, usage("a/b", null, january));
   assert.deepEqual(await all(client.keyUsage("api", "a/b")), [{ key: "a/b" }]);
-  assert.equal(node.calls[0].line, "GET /v1/key/usage?rule=api&key=a%2Fb");
+  assert.deepEqual(
+    [node.calls[0].line, node.calls[0].headers["millrace-key"]],
+    ["GET /v1/key/usage?rule=api", "a%2Fb"],
+  );
 });
 
 test("a reader fixes its place before it waits, and keeps it when a node fails", async (t) => {

@@ -25,6 +25,12 @@ extension SystemTests {
                 #expect(try await client.peek("api", key: fingerprint).remaining == 10)
                 #expect(try await client.tryAcquire("slow", key: "sk_live_1").isAllowed)
                 #expect(try await !client.tryAcquire("slow", key: fingerprint).isAllowed)
+                try await client.reset("slow", key: "sk_live_1")
+                #expect(try await client.tryAcquire("slow", key: "sk_live_1").isAllowed)
+                let error = await #expect(throws: MillraceClientError.self) {
+                    try await client.setPlan("api", key: fingerprint + String(repeating: "0", count: 32), to: "pro")
+                }
+                #expect(error?.code == .refused && error?.message.contains("write \(fingerprint)") == true)
             }
         }
     }

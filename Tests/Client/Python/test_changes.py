@@ -103,3 +103,16 @@ def test_a_keys_state_has_its_last_refusals_until_it_is_erased(connect, cluster,
     assert refusals("three") == [("rate", None, 2)]
     limiter.change([{"rule": rule, "key": key, "erase": True} for rule in ("monthly", "three")])
     assert refusals("monthly") == refusals("three") == []
+
+
+def test_a_key_is_in_no_url(connect, mock):
+    state = {"limits": [], "plan": None, "planStored": False, "blockedUntil": None, "remaining": None, "credits": 0}
+    mock.answers = [(200, state | {"deleted": True})]
+    limiter, key = connect(mock.addresses), "Bearer sk_1+"
+    limiter.key_state("api", key)
+    limiter.set_key("api", key, plan="pro")
+    limiter.grant("api", key, 5)
+    limiter.reset("api", key)
+    limiter.delete_key("api", key)
+    assert mock.paths == [f"/v1/key{action}?rule=api" for action in ("", "", "/grant", "/reset", "")]
+    assert [request.headers["Millrace-Key"] for request in mock.requests] == 5 * ["Bearer%20sk_1%2B"]

@@ -43,7 +43,8 @@ def test_an_export_that_cannot_be_complete_fails_unless_a_partial_one_will_do(co
 def test_nothing_is_missing_from_all_that_is_kept(connect, mock):
     mock.answers = [usage("a/b", None, missingUntil=JANUARY)]
     assert [row.key for row in connect(mock.addresses).key_usage("api", "a/b")] == ["a/b"]
-    assert mock.paths == ["/v1/key/usage?rule=api&key=a%2Fb"]
+    assert mock.paths == ["/v1/key/usage?rule=api"]
+    assert mock.requests[0].headers["Millrace-Key"] == "a%2Fb"
 
 
 def test_a_restore_is_reported_once_for_a_list(connect, mock, caplog):

@@ -46,6 +46,37 @@ import Testing
         #expect(refilling.limits.map(\.resetsAt) == ["1970-01-01T01:00:00Z"])
     }
 
+    @Test func aHeaderFieldNamesTheKey() async throws {
+        try await Bench.run { (bench) async throws in
+            let answer: Answer = try await bench.call("GET", "/v1/key?rule=api", headers: ["Millrace-Key: a b+%ff"])
+            #expect(answer.headers["cache-control"] == "no-store")
+            #expect(requests(bench).map(\.onlyKey) == [Array("a b+".utf8) + [0xFF]])
+            for (path, fields) in [
+                ("/v1/key?rule=api", ["Millrace-Key: 100%"]), ("/v1/key?rule=api", []),
+                ("/v1/key?rule=api", ["Millrace-Key: a", "Millrace-Key: b"]),
+                ("/v1/key?rule=api&key=a", ["Millrace-Key: b"]), ("/v1/rules/api/keys/a", ["Millrace-Key: b"]),
+            ] { #expect(try await bench.call("DELETE", path, headers: fields).status == 400, "\(path) \(fields)") }
+            #expect(requests(bench).count == 1)
+        }
+    }
+
+    @Test func aCredentialInAURLIsRefused() async throws {
+        let fingerprint: String = "sha256:992621cb15795f3e17e7e637aad64ef2"
+        try await Bench.run { (bench) async throws in
+            let rule: String = #"{"quota":"1/day","key":{"secret":true}}"#
+            #expect(try await bench.call("PUT", "/v1/rules/paid", rule).status == 200)
+            for path in [
+                "/v1/key?rule=paid&key=", "/v1/key/usage?rule=paid&key=", "/v1/rules/paid/keys/",
+                "/v1/keys/history?rule=paid&key=", "/v1/events?rule=paid&key=",
+            ] {
+                let answer: Answer = try await bench.call("GET", path + "sk_live_1")
+                #expect(answer.status == 400 && answer.body.contains(fingerprint), "\(path)")
+            }
+            #expect(requests(bench).isEmpty)
+            #expect(try await bench.call("DELETE", "/v1/key?rule=paid&key=" + fingerprint).status == 200)
+        }
+    }
+
     @Test func eachCallBecomesItsRequest() async throws {
         let (key, path): ([UInt8], String) = (Array("a/b+".utf8) + [0xFF, 0], "/v1/rules/api/keys/a%2Fb+%ff%00")
         try await Bench.run { (bench) async throws in

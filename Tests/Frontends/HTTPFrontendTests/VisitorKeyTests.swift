@@ -60,6 +60,17 @@ struct VisitorKeyTests {
         #expect(try key(.header("authorization"), [("Authorization", value)]) == "Bearer aB")
     }
 
+    @Test(arguments: [
+        "Bearer a", "Basic a b", "bearer a", "BEARER a", "Bearer  a", "Bearer\ta", " Bearer a", "Bearer a,b",
+    ])
+    func anOperatorMustSpellAKeyAsItCounts(value: String) throws {
+        for name in ["Authorization", "X-Api-Key"] {
+            let counted: String = try key(.header(name), [(name, value)])
+            #expect(KeySpelling.fault(of: Array(counted.utf8), from: .header(name)) == nil)
+            #expect((KeySpelling.fault(of: Array(value.utf8), from: .header(name)) == nil) == (counted == value))
+        }
+    }
+
     @Test func networksAreReadAndWritten() throws {
         #expect(try TrustedProxies(parsing: TrustedProxies.loopback.description) == .loopback)
         #expect(try TrustedProxies(parsing: " 10.0.0.0/8,\n ::1 ").description == "10.0.0.0/8,::1")

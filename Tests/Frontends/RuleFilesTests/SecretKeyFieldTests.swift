@@ -13,9 +13,24 @@ struct SecretKeyFieldTests {
         "header: X-Shop, secret: true",
     ])
     func credentialsAreSecret(key: String) throws {
-        let secret: Rule = try rule("key: {\(key)}, overrides: {sk_live_1: {rate: 2/s}}")
-        #expect(secret.hasSecretKeys && secret.overrides.map(\.key) == ["sha256:992621cb15795f3e17e7e637aad64ef2"])
+        let secret: Rule = try rule("key: {\(key)}, overrides: {Bearer sk_1: {rate: 2/s}}")
+        #expect(secret.hasSecretKeys && secret.overrides.map(\.key) == ["sha256:753a7c532cdb595ab3fc91c85d65568f"])
         #expect(try RuleSet(TextFile(name: "f", text: #"{"rules":[\#(RuleFile.json(secret))]}"#)).rules == [secret])
+    }
+
+    @Test(arguments: [
+        ("header: Authorization", "sk_1", "write 'Bearer KEY'"),
+        (
+            "secret: true", "SHA256:" + String(repeating: "Ab", count: 32),
+            "write sha256:abababababababababababababababab."
+        ),
+        ("secret: true", "sha256:abc", "the first 32 digits"),
+    ])
+    func aMisspeltOverrideIsRefused(source: String, key: String, advice: String) {
+        let error = #expect(throws: RuleFileError.self) {
+            try rule("key: {\(source)}, overrides: {'\(key)': {rate: 2/s}}")
+        }
+        #expect(error?.description.contains(advice) == true && error?.description.contains(key) == false)
     }
 
     @Test(arguments: [

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import MillraceAdminAPI
 import MillraceLimiterCore
+import MillraceLimiterCore
 import MillraceRuleFiles
 import Testing
 
@@ -29,9 +30,19 @@ import Testing
         #expect(try rows("n,id,tier\n1,ann,pro", keyColumn: "ID", planColumn: "tier") == ["ann=pro"])
         let table = try KeyTable("\"a\"\"\\\n\",pro\nb,")
         #expect(KeyTable.json(table.rows[...]) == #"{"keys":{"a\"\\\u000a":{"plan":"pro"},"b":{"plan":null}}}"#)
-        #expect(
-            KeyCommand.path(rule: "r", key: [0x61, 0x2F, 0xE9, 9], plan: "a&")
-                == "/v1/key?rule=r&key=a%2F%E9%09&plan=a%26")
+        #expect(KeyCommand.encoded([0x61, 0x2F, 0xE9, 9]) == "a%2F%E9%09")
+        #expect(KeyCommand.path(rule: "r", plan: "a&") == "/v1/key?rule=r&plan=a%26")
+    }
+
+    @Test(arguments: ["4", "04", "4.0", "4.00", "\"4,0\"", "Apr"])
+    func aStartMonthIsReadAsProgramsSaveIt(month: String) throws {
+        let table = try KeyTable("key,startMonth\nann,\(month)\nbob,")
+        #expect(table.rows.map(\.actions) == [[.startMonth(4)], [.startMonth(nil)]])
+    }
+
+    @Test(arguments: ["4.5", "13.0", "0.0", "4.000"])
+    func otherNumbersAreNoStartMonth(month: String) {
+        #expect(throws: CSVReader.Fault.self) { try KeyTable("key,startMonth\nann,\(month)") }
     }
 
     @Test(arguments: [

@@ -131,13 +131,13 @@ import Testing
         #expect(press("f\r").contains("  50 of 100 tokens left, 1 admitted/s; 25 requests refused/s; holders: 2"))
         #expect(press("").contains("following api refused (range 42, node 3)"))
         #expect(press("fq <b>éé\u{7F}\r").contains("following q <b>é"))
-        #expect(screen.query == "?rule=%71&key=%3c%62%3e%c3%a9")
+        #expect(screen.following?.subject == Following(rule: "q", key: "<b>é").subject)
         screen.following?.take(Following.Unknown(reason: "no rule\u{1B}"))
         #expect(press("").contains(#"  no rule\u{1b}"#))
         _ = press("fa " + String(repeating: "x", count: Screen.maximumTypedKey) + "\r")
         #expect(screen.following?.key.count == Screen.maximumTypedKey - 2)
         _ = press("\u{1B}")
-        #expect(screen.query.isEmpty)
+        #expect(screen.following == nil)
     }
 
     @Test("Old figures do not pass for live ones")

@@ -4,6 +4,7 @@ import { bodyOf, changedKeyOf, chargeOf, decisionOf, keyStateOf, reasonFor, refu
 import { Booking } from "./booking.js";
 import { Cluster } from "./cluster.js";
 import {
+  aboutKey,
   checkChanges,
   checkCount,
   checkKey,
@@ -14,7 +15,6 @@ import {
   checkTimeout,
   query,
   rulePath,
-  subjectOf,
 } from "./encoding.js";
 import { Refused } from "./errors.js";
 import { Hold } from "./hold.js";
@@ -157,13 +157,13 @@ export class Client {
   /** @type {API.Client["keyState"]} */
   async keyState(rule, key, options = {}) {
     const { signal, timeoutMs, ...fields } = checkOptions(options);
-    const path = `/v1/key${query({ ...fields, ...subjectOf(rule, key) })}`;
-    return keyStateOf(await this.#cluster.ask({ method: "GET", path, expects: ["limits"], signal, timeoutMs }), key);
+    const request = { method: "GET", ...aboutKey("/v1/key", rule, key, fields), expects: ["limits"] };
+    return keyStateOf(await this.#cluster.ask({ ...request, signal, timeoutMs }), key);
   }
 
   /** @type {API.Client["setKey"]} */
   async setKey(rule, key, change, options = {}) {
-    return this.#changeKey("PUT", "/v1/key", subjectOf(rule, key), change, options);
+    return this.#changeKey("PUT", "/v1/key", { rule, key }, change, options);
   }
 
   /** @type {API.Client["setKeys"]} */
@@ -186,19 +186,19 @@ export class Client {
   /** @type {API.Client["grant"]} */
   async grant(rule, key, tokens, options = {}) {
     const { lasting, ...others } = checkOptions(options);
-    return this.#changeKey("POST", "/v1/key/grant", subjectOf(rule, key), { tokens, lasting }, others);
+    return this.#changeKey("POST", "/v1/key/grant", { rule, key }, { tokens, lasting }, others);
   }
 
   /** @type {API.Client["reset"]} */
   async reset(rule, key, options = {}) {
-    return this.#changeKey("POST", "/v1/key/reset", subjectOf(rule, key), undefined, options);
+    return this.#changeKey("POST", "/v1/key/reset", { rule, key }, undefined, options);
   }
 
   /** @type {API.Client["deleteKey"]} */
   async deleteKey(rule, key, options = {}) {
     const { call, fields } = splitChange(options);
-    const path = `/v1/key${query({ ...fields, ...subjectOf(rule, key) })}`;
-    bodyOf(await this.#cluster.ask({ method: "DELETE", path, expects: ["deleted"], ...call }));
+    const request = { method: "DELETE", ...aboutKey("/v1/key", rule, key, fields), expects: ["deleted"] };
+    bodyOf(await this.#cluster.ask({ ...request, ...call }));
   }
 
   /** @type {API.Client["keys"]} */
@@ -213,11 +213,8 @@ export class Client {
 
   /** @type {API.Client["keyUsage"]} */
   async *keyUsage(rule, key, options = {}) {
-    yield* rows(
-      this.#cluster,
-      { rule, path: "/v1/key", name: "usage" },
-      { ...checkOptions(options), ...subjectOf(rule, key) },
-    );
+    const list = { rule: checkText("rule", rule), path: "/v1/key", key: checkKey(key) };
+    yield* rows(this.#cluster, { ...list, name: "usage" }, options);
   }
 
   /** @type {API.Client["notices"]} */
@@ -340,9 +337,9 @@ export class Client {
    * @param {API.ChangeOptions} options
    * @returns {Promise<API.KeyState | null>}
    */
-  async #changeKey(method, path, subject, body, options) {
+  async #changeKey(method, path, { rule, key }, body, options) {
     const { call, fields } = splitChange(options);
-    const request = { method, path: path + query({ ...fields, ...subject }), expects: ["limits", "changed"], body };
-    return changedKeyOf(await this.#cluster.ask({ ...request, ...call }), subject.key);
+    const request = { method, ...aboutKey(path, rule, key, fields), expects: ["limits", "changed"], body };
+    return changedKeyOf(await this.#cluster.ask({ ...request, ...call }), key);
   }
 }

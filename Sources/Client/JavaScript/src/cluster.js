@@ -40,6 +40,7 @@ const PROMPT_MS = 250;
  * @property {string} path
  * @property {string[]} expects A success has one of these fields. That tells it from the answer of some other server.
  * @property {object} [body]
+ * @property {string | undefined} [key] The key that it is about. That may be a credential, so it goes into no URL.
  * @property {number} [waitMs] Goes into the body, or else the query. A repeat waits only for the rest of this time.
  * @property {string} [delayingRule] Without `waitMs`, this rule's `onLimit` may still let it wait for its turn.
  * @property {string} [idempotencyKey]

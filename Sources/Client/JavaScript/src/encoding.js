@@ -134,10 +134,13 @@ export function rulePath(rule) {
 }
 
 /**
- * The parameters that name a key. It goes into the query, since proxies rewrite paths.
- * @type {(rule: string, key: string) => { rule: string, key: string }}
+ * The parts of a call that name one key. `fields` are further parameters.
+ * @type {(path: string, rule: string, key: string, fields: object) => { path: string, key: string }}
  */
-export const subjectOf = (rule, key) => ({ rule: checkText("rule", rule), key: checkKey(key) });
+export const aboutKey = (path, rule, key, fields) => ({
+  path: path + query({ ...fields, rule: checkText("rule", rule) }),
+  key: checkKey(key),
+});
 
 /** @type {(parameters: object) => string} */
 export function query(parameters) {

@@ -11,14 +11,14 @@ const NOTICE_WAIT_MS = 20_000;
 /**
  * The rows of all pages of a list.
  * @param {Cluster} cluster
- * @param {{ rule: string, path: string, name: "keys" | "usage" }} list The list is below `path`.
+ * @param {{ rule: string, path: string, name: "keys" | "usage", key?: string }} list The list is below `path`.
  * @param {API.UsageOptions} options
  * @returns {AsyncGenerator<any, void>}
  */
-export async function* rows(cluster, { rule, path, name }, options) {
+export async function* rows(cluster, { rule, path, name, key }, options) {
   const { signal, timeoutMs, pageSize, prefix, ...others } = checkOptions(options);
-  const filters = { ...others, top: pageSize, prefix: listedPrefix(prefix ?? "") };
-  const call = { method: "GET", expects: [name], large: true, signal, timeoutMs };
+  const filters = { ...others, ...(key && { rule }), top: pageSize, prefix: listedPrefix(prefix ?? "") };
+  const call = { method: "GET", expects: [name], large: true, key, signal, timeoutMs };
   let after = null;
   let isIncomplete = false;
   let restored;

@@ -57,6 +57,7 @@ export async function sendAlone(transport, node, attempt) {
   }
   const request = requestTo(node, call.method, path, text);
   const { headers } = request;
+  if (call.key !== undefined) headers["Millrace-Key"] = encodeURIComponent(call.key);
   if (call.idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyField(call.idempotencyKey);
   if (call.automaticId !== undefined) headers["Millrace-Call"] = call.automaticId;
   if (call.receipt?.attempt) headers["Millrace-Attempt"] = call.receipt.attempt;

@@ -237,7 +237,7 @@ class Calls:
         self, rule: str, key: str, *, plan: str | None = None, timeout: float | None = None
     ) -> Steps[KeyState]:
         """Looks at a key, and takes nothing. `plan` is the plan that the key's calls name, if they do."""
-        call = Call("GET", target("key", rule=rule, key=checked_key(key), plan=plan), ("limits",))
+        call = Call("GET", target("key", rule=rule, plan=plan), ("limits",), key=checked_key(key))
         return key_state_of((yield from self._cluster.ask(call, timeout)).checked(), key)
 
     def set_key(
@@ -254,7 +254,7 @@ class Calls:
 
         Like `grant` and `reset`, it returns the new state, or None if the node could not read that in time.
         """
-        path = target("key", rule=rule, key=checked_key(key), plan=requested_plan)
+        path = target("key", rule=rule, plan=requested_plan)
         return self._change(key, "PUT", path, fields_of(change), idempotency_key, timeout)
 
     def set_keys(
@@ -298,7 +298,7 @@ class Calls:
 
         With `lasting`, a negative number takes credits back. The balance never goes below zero.
         """
-        path = target("key", "grant", rule=rule, key=checked_key(key), plan=plan)
+        path = target("key", "grant", rule=rule, plan=plan)
         checked_flag("lasting", lasting)
         body = {"tokens": checked_count("tokens", tokens, may_be_negative=lasting), "lasting": lasting}
         return self._change(key, "POST", path, body, idempotency_key, timeout)
@@ -313,15 +313,15 @@ class Calls:
         timeout: float | None = None,
     ) -> Steps[KeyState | None]:
         """Lets the key start again, in new windows and without its block. Its plan stays, and so does its bill."""
-        path = target("key", "reset", rule=rule, key=checked_key(key), plan=plan)
+        path = target("key", "reset", rule=rule, plan=plan)
         return self._change(key, "POST", path, None, idempotency_key, timeout)
 
     def delete_key(
         self, rule: str, key: str, *, idempotency_key: str | None = None, timeout: float | None = None
     ) -> Steps[None]:
         """Erases the key under this rule: its plan, terms, credits, usage and past windows. It may be unknown."""
-        path = target("key", rule=rule, key=checked_key(key))
-        call = Call("DELETE", path, ("deleted",), None, call_id(idempotency_key))
+        path = target("key", rule=rule)
+        call = Call("DELETE", path, ("deleted",), None, call_id(idempotency_key), key=checked_key(key))
         (yield from self._cluster.ask(call, timeout)).checked()
 
     def keys(
@@ -379,8 +379,8 @@ class Calls:
         timeout: float | None = None,
     ) -> Iterator[Steps[list[Usage]]]:
         """Iterates over all rows that are kept of one key, oldest first. The other arguments are those of `usage`."""
-        query = {"rule": rule, "key": checked_key(key)} | _windows(since, per, partial)
-        return pages(self._cluster, rule, ("key", "usage"), query, usage_of, timeout)
+        query = {"rule": rule} | _windows(since, per, partial)
+        return pages(self._cluster, rule, ("key", "usage"), query, usage_of, timeout, checked_key(key))
 
     def notices(
         self, rule: str | None = None, *, after: str | None = None, follow: bool = True, timeout: float | None = None
@@ -431,7 +431,7 @@ class Calls:
     def _change(
         self, key: str, method: str, path: str, body: dict[str, Any] | None, given_id: str | None, timeout: float | None
     ) -> Steps[KeyState | None]:
-        call = Call(method, path, ("limits", "changed"), body, call_id(given_id))
+        call = Call(method, path, ("limits", "changed"), body, call_id(given_id), key=checked_key(key))
         state = (yield from self._cluster.ask(call, timeout)).checked()
         return key_state_of(state, key) if "limits" in state else None
 

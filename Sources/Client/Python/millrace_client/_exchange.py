@@ -5,7 +5,7 @@ import re
 from dataclasses import dataclass, field
 from json.encoder import encode_basestring_ascii as _quoted
 from typing import Any, Final, Literal
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from ._encoding import idempotency_field, milliseconds, target
 from ._errors import InvalidCall
@@ -100,6 +100,8 @@ class Call:
     """A node has refused it for overload, or the client has held it back."""
     goes_small: bool = False
     """A node has not read its batch. From then on, it joins only requests that are so small that nodes always do."""
+    key: str | None = None
+    """The key that it shows or changes. That may be a credential, so it goes into a header field and into no URL."""
 
     def request(self, node: Node, fields: str, wait: float, timeout: float) -> bytes:
         """An attempt that may still wait for this long. `fields` are the header lines that all calls have."""
@@ -110,6 +112,8 @@ class Call:
             body = {**body, "waitMs": milliseconds(wait)}
         elif self.wait is not None:
             target += f"{'&' if '?' in target else '?'}waitMs={milliseconds(wait)}"
+        if self.key is not None:
+            fields += f"Millrace-Key: {quote(self.key, safe='')}\r\n"
         if self.idempotency_key is not None:
             fields += f"Idempotency-Key: {idempotency_field(self.idempotency_key)}\r\n"
         if self.automatic_id is not None:

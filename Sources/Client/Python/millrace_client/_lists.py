@@ -25,8 +25,9 @@ def pages(
     query: dict[str, Any],
     read: Callable[[dict[str, Any]], T],
     timeout: float | None,
+    key: str | None = None,
 ) -> Iterator[Steps[list[T]]]:
-    """The pages of a list about a rule. The path ends with the name of the list."""
+    """The pages of a list about a rule, or about one of its keys. The path ends with the name of the list."""
     name = path[-1]
     cursor: str | None = None
     warnings: set[str] = set()
@@ -39,7 +40,7 @@ def pages(
     def page() -> Steps[list[T]]:
         nonlocal cursor
         answer = yield from cluster.ask(
-            Call("GET", target(*path, **query, after=cursor), (name,), is_large=True), timeout
+            Call("GET", target(*path, **query, after=cursor), (name,), is_large=True, key=key), timeout
         )
         if answer.problem == "usage-incomplete":
             remedy = "to get the rows that there are, pass partial=True"

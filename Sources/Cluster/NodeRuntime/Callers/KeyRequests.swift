@@ -56,6 +56,7 @@ struct KeyRequests: ~Copyable {
         _ asked: KeyRequest, of asker: Asker, by origin: ChangeOrigin, state: borrowing ReplicatedState,
         directory: RuleDirectory?, accounts: borrowing AccountProposer, now: ClockTime
     ) -> Step {
+        if let fault = state.misspelling(in: asked) { return .answer(.refused(fault), to: asker) }
         let request: KeyRequest = state.named(asked)
         if asker.client != nil, request.items.contains(where: \.action.isReplay) {
             return .answer(.refused("only an operator can replay lines: use POST /v1/journal/replay"), to: asker)

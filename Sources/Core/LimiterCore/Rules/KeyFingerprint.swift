@@ -5,7 +5,7 @@ import MillraceBasics
 /// It does not depend on the cluster or the rule. So an application can join a bill with its own table of hashed API
 /// keys, and an export can be loaded elsewhere.
 package enum KeyFingerprint {
-    private static let prefix: [UInt8] = Array("sha256:".utf8)
+    static let prefix: [UInt8] = Array("sha256:".utf8)
     private static let digits: [UInt8] = Array("0123456789abcdef".utf8)
 
     /// The fingerprint of any bytes, even of another fingerprint.

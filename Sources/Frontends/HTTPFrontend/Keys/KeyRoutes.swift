@@ -144,6 +144,14 @@ struct KeyRoutes: Sendable {
         return AdminRoutes.ok(encoding: KeyHistory(changes, top: top, stale: isCurrent ? nil : true))
     }
 
+    /// Throws if a key that has come in a URL is a credential. Its caller would otherwise go on filling logs with them.
+    func checkURL(withKey key: [UInt8], ofRule rule: String) async throws(Problem) {
+        guard let fingerprint = await fingerprint(of: key, inRule: rule) else { return }
+        throw .malformed(
+            "the keys of the rule '\(rule)' are credentials, and proxies log URLs",
+            remedy: "send the key in the header field 'Millrace-Key', as current clients do, or name it \(fingerprint)")
+    }
+
     /// Nil unless the rule counts this key under another name.
     private func fingerprint(of key: [UInt8], inRule name: String) async -> String? {
         let rules: [VersionedRule] = await control.rules()

@@ -35,7 +35,7 @@ struct Router: Sendable {
     func respond(
         _ head: HTTPRequest, client channel: any Channel, body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
-        let response: Response
+        var response: Response
         do {
             // Nearly all requests are of this kind, so the path is not taken apart.
             if head.path == Route.acquire.rawValue, head.method == .post {
@@ -58,6 +58,10 @@ struct Router: Sendable {
             response = problem.response
         } catch let error as NIOTooManyBytesError {
             response = Problem.tooLarge("the body", maximum: error.maxBytes ?? AcquireBody.maximumBytes).response
+        }
+        // Such a request has the same URL for all keys.
+        if RequestTarget.fields.contains(where: { head.headerFields.contains($0.field) }) {
+            response.headers[.cacheControl] = "no-store"
         }
         return head.method == .head ? response.createHeadResponse() : response
     }
@@ -82,6 +86,8 @@ struct Router: Sendable {
         }
         let caller = try caller(of: head)
         let method = try method(head, of: route.methods)
+        if let (rule, key) = target.subject { try await keys.checkURL(withKey: key, ofRule: rule) }
+        try target.add(from: head.headerFields)
         if let same = route.withKeyInPath { (route, parameter) = (same, try target.takeRule()) }
         switch route {
         case .rules: return try await routeRules(method, head, target, caller, body: body)

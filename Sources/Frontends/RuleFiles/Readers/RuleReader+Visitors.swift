@@ -41,6 +41,17 @@ extension RuleReader {
         return flag(secret, path: path, name: "key.secret")
     }
 
+    /// Whether the keys of all overrides are spelt as their calls count. The problems do not quote a credential.
+    mutating func checkSecretKeys(in overrides: Document?, from source: KeySource, path: String) -> Bool {
+        var isValid: Bool = true
+        for entry in overrides?.entries ?? [] {
+            guard let fault = KeySpelling.fault(of: Array(entry.key.utf8), from: source) else { continue }
+            report(entry.position, "\(path): field 'overrides': \(fault)")
+            isValid = false
+        }
+        return isValid
+    }
+
     mutating func visitorOptions(_ fields: [String: Document], of rule: Document, path: String) -> VisitorOptions? {
         let lengths: ClosedRange<Int64> = 1...Int64(VisitorOptions.ipv6Prefixes.upperBound)
         let prefix: Int64? =

@@ -123,6 +123,7 @@ package struct RuleReader {
         if let key = fields["key"], visitors.addressField == nil {
             warnOfAddresses(in: keySource, plans: accounts.plans, at: key.position, path: path)
         }
+        if isSecret, !checkSecretKeys(in: fields["overrides"], from: keySource, path: path) { return nil }
         do {
             let rule: Rule = try Rule(
                 name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow

@@ -44,11 +44,15 @@ extension HTTPClient {
         return gaps.emptyList
     }
 
+    /// The node's answer about one key.
+    func state(of key: [UInt8], inRule rule: String, plan: String?) async throws -> Data {
+        try await about(key).get("GET", KeyCommand.path(rule: rule, plan: plan))
+    }
+
     /// Calls `take` with the state of each row's key, in no useful order.
     func look(at rows: [KeyTable.Row], of rule: String, _ take: (KeyTable.Row, KeyStatus) -> Void) async throws {
         func status(of row: KeyTable.Row) async throws -> KeyStatus {
-            let path: String = KeyCommand.path(rule: rule, key: row.key, plan: row.plan)
-            return try JSONDecoder().decode(KeyStatus.self, from: await get("GET", path))
+            try JSONDecoder().decode(KeyStatus.self, from: await state(of: row.key, inRule: rule, plan: row.plan))
         }
         guard rows.count > Self.maximumLooks else {
             for row in rows { take(row, try await status(of: row)) }

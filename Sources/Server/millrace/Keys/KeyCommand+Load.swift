@@ -91,6 +91,7 @@ extension KeyCommand {
                 let client = try HTTPClient(target.http)
                 var (name, table): (String, KeyTable) = try read()
                 if newWindow { table.beginNewWindows() }
+                try await checkSpelling(in: table, of: name, with: client)
                 let now: Date = try await clusterTime(asking: client, about: table.rows[0].key)
                 try await check(table, of: name, with: client)
                 table.passEnds(by: now).print(file: name)
@@ -174,16 +175,31 @@ extension KeyCommand {
         }
 
         private func clusterTime(asking client: HTTPClient, about key: [UInt8]) async throws -> Date {
-            let status: Data = try await client.get("GET", KeyCommand.path(rule: rule, key: key, plan: nil))
+            let status: Data = try await client.state(of: key, inRule: rule, plan: nil)
             return (try? JSONDecoder().decode(KeyStatus.self, from: status)).flatMap(KeyStatusText.clusterTime)
                 ?? Date()
+        }
+
+        /// Lets the node refuse a misspelt secret key before anything is stored. Only the node knows where the rule's
+        /// keys come from, so it gets the first row that each kind of source would refuse.
+        private func checkSpelling(in table: KeyTable, of name: String, with client: HTTPClient) async throws {
+            let sources: [KeySource] = [.address, .header("X-Api-Key"), .header("Authorization")]
+            let doubtful: [KeyTable.Row] = sources.compactMap { source in
+                table.rows.first { KeySpelling.fault(of: $0.key, from: source) != nil }
+            }
+            for row in doubtful.sorted(by: { $0.line < $1.line }) {
+                let path: String = KeyCommand.path(rule: rule, plan: nil)
+                let answer: HTTPClient.Answer = try await client.about(row.key).send("GET", path, body: nil)
+                if answer.status == 422 {
+                    throw StartFailure(.failed, "\(name):\(row.line): \(client.failure(answer))")
+                }
+            }
         }
 
         /// Looks at a key under each plan, since a token for keys may not be allowed to read the rule.
         private func check(_ table: KeyTable, of name: String, with client: HTTPClient) async throws {
             for row in table.firstOfPlans {
-                do { _ = try await client.get("GET", KeyCommand.path(rule: rule, key: row.key, plan: row.plan)) } catch
-                {
+                do { _ = try await client.state(of: row.key, inRule: rule, plan: row.plan) } catch {
                     let hint: String = row.line == 1 ? "\n  " + KeyTable.headingHint : ""
                     throw StartFailure(.failed, "\(name):\(row.line): \(error)\(hint)")
                 }

@@ -55,6 +55,9 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var target: Target
 
+        /// A client whose requests name the key.
+        func client() throws -> HTTPClient { try HTTPClient(target.http).about(KeyText.key(of: key)) }
+
         /// Changes the key, and prints `done` and the key's state.
         @discardableResult
         func change(
@@ -76,11 +79,11 @@ struct KeyCommand: AsyncParsableCommand {
             var status: KeyStatus?
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
-                let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), suffix, plan: requestedPlan)
+                let path: String = KeyCommand.path(rule: rule, suffix, plan: requestedPlan)
                 let storesPlan: Bool = actions.contains { if case .plan = $0 { true } else { false } }
                 let looks: Bool = done != nil && (expectsUsage || suffix == "/grant" || storesPlan)
                 let before: KeyStatus? = looks ? await look() : nil
-                let answer: HTTPClient.Answer = try await request(HTTPClient(target.http), path)
+                let answer: HTTPClient.Answer = try await request(client(), path)
                 // After a change, the node may not have been able to read the state.
                 status = try? JSONDecoder().decode(KeyStatus.self, from: answer.body)
                 if json {
@@ -113,8 +116,8 @@ struct KeyCommand: AsyncParsableCommand {
             var subject: Subject = self
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
-                let client = try HTTPClient(target.http)
-                let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), plan: requestedPlan)
+                let client: HTTPClient = try client()
+                let path: String = KeyCommand.path(rule: rule, plan: requestedPlan)
                 let state: Data = try await client.get("GET", path)
                 guard let visitor = (try? JSONDecoder().decode(KeyStatus.self, from: state))?.visitorKey else { return }
                 _ = try await client.change("PUT", path, body: body, id: id)
@@ -133,8 +136,8 @@ struct KeyCommand: AsyncParsableCommand {
 
         /// Nil after any failure, which must not keep a change from being tried.
         func look() async -> KeyStatus? {
-            let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), plan: requestedPlan)
-            return try? JSONDecoder().decode(KeyStatus.self, from: await HTTPClient(target.http).get("GET", path))
+            let path: String = KeyCommand.path(rule: rule, plan: requestedPlan)
+            return try? JSONDecoder().decode(KeyStatus.self, from: await client().get("GET", path))
         }
     }
 
@@ -260,9 +263,8 @@ struct KeyCommand: AsyncParsableCommand {
             try await withExitCodes {
                 try RulesCommand.checkName(subject.rule)
                 let before: KeyStatus? = await subject.look()
-                let path: String = KeyCommand.path(rule: subject.rule, key: KeyText.key(of: subject.key), plan: nil)
-                let answer: HTTPClient.Answer = try await HTTPClient(subject.target.http).change(
-                    "DELETE", path, body: nil, id: id)
+                let path: String = KeyCommand.path(rule: subject.rule, plan: nil)
+                let answer: HTTPClient.Answer = try await subject.client().change("DELETE", path, body: nil, id: id)
                 if subject.json { return say(String(decoding: answer.body, as: UTF8.self)) }
                 subject.show(nil, result: answer.isReplayed ? KeyStatusText.replayed : "erased")
                 await warnOfOverrides()
@@ -311,8 +313,7 @@ struct KeyCommand: AsyncParsableCommand {
             try await withExitCodes {
                 var path: String = "/v1/keys/history?top=\(top)"
                 if let rule { path += "&rule=" + KeyCommand.encoded(rule.utf8) }
-                if let key { path += "&key=" + KeyCommand.encoded(key.utf8) }
-                let data: Data = try await HTTPClient(target.http).get("GET", path)
+                let data: Data = try await HTTPClient(target.http).about(key.map { Array($0.utf8) }).get("GET", path)
                 if json { return print(String(decoding: data, as: UTF8.self)) }
                 try RulesCommand.checkCurrent(data, from: target)
                 guard let history = try? JSONDecoder().decode(KeyHistory.self, from: data) else {
@@ -323,10 +324,9 @@ struct KeyCommand: AsyncParsableCommand {
         }
     }
 
-    /// The path and the query of a call about one key. The key goes into the query, since proxies rewrite paths.
-    static func path(rule: String, key: [UInt8], _ suffix: String = "", plan: String?) -> String {
-        "/v1/key\(suffix)?rule=\(encoded(rule.utf8))&key=\(encoded(key))"
-            + (plan.map { "&plan=" + encoded($0.utf8) } ?? "")
+    /// The path and the query of a call about one key. ``HTTPClient/about(_:)`` names the key.
+    static func path(rule: String, _ suffix: String = "", plan: String?) -> String {
+        "/v1/key\(suffix)?rule=\(encoded(rule.utf8))" + (plan.map { "&plan=" + encoded($0.utf8) } ?? "")
     }
 
     /// Percent-encodes all but letters and digits.

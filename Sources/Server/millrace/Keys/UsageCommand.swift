@@ -82,9 +82,8 @@ struct UsageCommand: AsyncParsableCommand {
 
     private func printUsage(of key: String, query: String, text: (Data) -> Data) async throws {
         try RulesCommand.checkName(list.rule)
-        let path: String =
-            KeyCommand.path(rule: list.rule, key: KeyText.key(of: key), "/usage", plan: nil) + "&" + query
-        let answer: HTTPClient.Answer = try await HTTPClient(list.target.http).page(path)
+        let path: String = KeyCommand.path(rule: list.rule, "/usage", plan: nil) + "&" + query
+        let answer: HTTPClient.Answer = try await HTTPClient(list.target.http).about(KeyText.key(of: key)).page(path)
         try writeOutput(list.json ? answer.body + [0x0A] : text(answer.body))
         var gaps = ListGaps()
         gaps.add(answer.headers)

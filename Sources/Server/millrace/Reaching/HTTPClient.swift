@@ -18,6 +18,8 @@ struct HTTPClient {
     let authority: String?
     /// How long ``send(_:_:body:type:id:)`` waits for an answer.
     var patience: TimeAmount = HTTPClient.timeout
+    /// The key that its requests are about.
+    private var key: [UInt8]?
     private let token: String?
     private var tls: TLSConfiguration = .makeClientConfiguration()
 
@@ -41,6 +43,13 @@ struct HTTPClient {
         authority = environment["MILLRACE_TLS_CA"].flatMap { $0.isEmpty ? nil : $0 }
         tls.minimumTLSVersion = .tlsv12
         if let authority, nodes.contains(where: \.isSecure) { tls.trustRoots = try HTTPClient.roots(in: authority) }
+    }
+
+    /// A client whose requests name this key. It may be a credential, so it goes into a header field and into no URL.
+    func about(_ key: [UInt8]?) -> HTTPClient {
+        var client: HTTPClient = self
+        client.key = key
+        return client
     }
 
     private static func roots(in path: String) throws(StartFailure) -> NIOSSLTrustRoots {
@@ -123,6 +132,7 @@ struct HTTPClient {
         headers.add(name: "Millrace-User", value: NSUserName())
         // No web page can send this field, so the node gives its events under any of its names.
         headers.add(name: "Sec-Millrace-Program", value: "millrace")
+        if let key { headers.add(name: "Millrace-Key", value: KeyCommand.encoded(key)) }
         if let token { headers.add(name: "Authorization", value: "Bearer \(token)") }
         return headers
     }
@@ -209,9 +219,10 @@ struct HTTPClient {
 
     /// Reads `/v1/events`, and calls `body` with the name and the data of each event until it returns false, or until
     /// the answer ends.
-    func readEvents(query: String, _ body: (String, Data) throws -> Bool) async throws {
+    func readEvents(following subject: Following.Subject?, _ body: (String, Data) throws -> Bool) async throws {
         var rest = Data()
-        try await read("/v1/events" + query, silentSeconds: HTTPClient.maximumSilentSeconds) { part in
+        let path: String = "/v1/events" + (subject.map { "?rule=" + KeyCommand.encoded($0.rule) } ?? "")
+        try await about(subject?.key).read(path, silentSeconds: HTTPClient.maximumSilentSeconds) { part in
             rest.append(contentsOf: part)
             while let end = rest.firstRange(of: Data("\n\n".utf8)) {
                 let lines = rest[..<end.lowerBound].split(separator: UInt8(ascii: "\n"))

@@ -8,6 +8,12 @@ struct Following: Sendable {
         var reason: String
     }
 
+    /// A rule and a key as bytes, since texts that Swift takes for equal may be different keys.
+    struct Subject: Equatable, Sendable {
+        let rule: [UInt8]
+        let key: [UInt8]
+    }
+
     let rule: String
     let key: String
     private(set) var news = "waiting for the nodes …"
@@ -40,9 +46,5 @@ struct Following: Sendable {
 
     var title: String { "following \(rule) \(key)".visible }
 
-    var query: String { "?rule=\(Following.percentEncoded(rule))&key=\(Following.percentEncoded(key))" }
-
-    private static func percentEncoded(_ text: String) -> String {
-        text.utf8.map { ($0 < 16 ? "%0" : "%") + String($0, radix: 16) }.joined()
-    }
+    var subject: Subject { Subject(rule: Array(rule.utf8), key: Array(key.utf8)) }
 }

@@ -42,9 +42,6 @@ struct Screen: Sendable {
 
     init() {}
 
-    /// The query of `GET /v1/events` for this screen.
-    var query: String { following?.query ?? "" }
-
     // MARK: The keyboard
 
     /// Takes a byte from the keyboard.
@@ -81,7 +78,7 @@ struct Screen: Sendable {
             let first = keys.first.map { Following(rule: $0.rule, key: $0.key) }
             guard let chosen = text.isEmpty ? first : Following(text) else { return }
             // The node does not resend the state of a key that is already being followed.
-            if chosen.query != query { following = chosen }
+            if chosen.subject != following?.subject { following = chosen }
             typedKey = nil
         case 8, 127: typedKey = Array(text.dropLast().utf8.prefix(typed.count))
         case 0x20... where typed.count < Screen.maximumTypedKey: typedKey = typed + [byte]

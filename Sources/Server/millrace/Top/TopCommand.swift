@@ -53,7 +53,7 @@ struct TopCommand: AsyncParsableCommand {
     private func printLines(_ client: HTTPClient) async throws {
         var screen = firstScreen
         var left = lines ?? .max
-        try await client.readEvents(query: screen.query) { name, data in
+        try await client.readEvents(following: screen.following?.subject) { name, data in
             try TopCommand.take(name, data, into: &screen)
             guard name == "traffic" else { return true }
             say(screen.summary)
@@ -104,18 +104,18 @@ struct TopCommand: AsyncParsableCommand {
     /// Reads the node's events until it is cancelled. It connects again after a failure, and for another key.
     private static func feed(_ live: LiveScreen, from client: HTTPClient) async throws {
         while !Task.isCancelled {
-            let query = live.query
+            let subject: Following.Subject? = live.subject
             var problem = "the node has stopped"
             do {
-                try await client.readEvents(query: query) { name, data in
+                try await client.readEvents(following: subject) { name, data in
                     try live.change { screen in
-                        guard screen.query == query else { return false }
+                        guard screen.following?.subject == subject else { return false }
                         try take(name, data, into: &screen)
                         screen.problem = nil
                         return true
                     }
                 }
-                if live.query != query { continue }
+                if live.subject != subject { continue }
             } catch { problem = "\(error)".replacingOccurrences(of: "\n", with: " ") }
             try Task.checkCancellation()
             live.change { $0.problem = problem }
@@ -134,7 +134,7 @@ private final class LiveScreen: Sendable {
         self.terminal = terminal
     }
 
-    var query: String { screen.withLock { $0.query } }
+    var subject: Following.Subject? { screen.withLock { $0.following?.subject } }
 
     func change<Result: Sendable>(_ body: (inout Screen) throws -> Result) rethrows -> Result {
         let result = try screen.withLock { try body(&$0) }

@@ -11,12 +11,26 @@ const mayChange = (kind, rule) => !scopes || scopes.some(scope => scope === 'adm
 // Without access tokens, the history of changes has this name as their author.
 const headers = () => token ? {Authorization: 'Bearer ' + token} : {'Millrace-User': 'page'};
 
+// A key, or its beginning, may be a credential, and proxies log URLs. So these two parameters become header fields.
+const fieldsOfParameters = {key: 'Millrace-Key', prefix: 'Millrace-Prefix'};
+
+function request(path, options) {
+  const [place, query] = path.split('?'), fields = {...headers(), ...options.headers}, kept = [];
+  for (const parameter of query?.split('&') ?? []) {
+    const [name, value] = parameter.split('='), field = fieldsOfParameters[name];
+    if (field) fields[field] = value.replaceAll('+', '%20');
+    else kept.push(parameter);
+  }
+  const url = kept.length > 0 ? `${place}?${kept.join('&')}` : place;
+  return fetch(url, {...options, headers: fields, cache: 'no-store'});
+}
+
 // Returns the response if it is a success. Otherwise it throws an error with the node's explanation, the problem's
 // `type` and the `status`, which is undefined if no answer came.
 async function call(path, {method, body, fields, seconds = 30} = {}) {
-  const response = await fetch(path, {
-    method, body: JSON.stringify(body), cache: 'no-store', signal: AbortSignal.timeout(1000 * seconds),
-    headers: {...headers(), ...method && {'Content-Type': 'application/json'}, ...fields},
+  const response = await request(path, {
+    method, body: JSON.stringify(body), signal: AbortSignal.timeout(1000 * seconds),
+    headers: {...method && {'Content-Type': 'application/json'}, ...fields},
   }).catch(() => { throw new Error('this node does not answer'); });
   if (response.ok) return response;
   const {type, detail = 'the answer has the status ' + response.status} = await response.json().catch(() => ({}));
@@ -29,7 +43,6 @@ const failure = error => 'That did not work: ' + shown(error.message);
 // `\xff` stands for one byte of a key.
 const encodedKey = key => key.toWellFormed().split(/\\x([0-9a-fA-F]{2})/)
   .map((part, i) => i % 2 ? '%' + part : encodeURIComponent(part)).join('');
-// The key goes into the query, since browsers and proxies rewrite paths.
 const pathOf = ({rule, key}, suffix = '') => `/v1/key${suffix}?rule=${encodeURIComponent(rule)}&key=${encodedKey(key)}`;
 
 // A key as the body of a call names it: without escapes. `advice` says what to do if the key is no text.

@@ -68,7 +68,7 @@ async function read() {
   expectNews();
   const query = !followed?.rule || followed.isRefused ? ''
     : '?' + new URLSearchParams({rule: followed.rule, key: followed.key});
-  const response = await fetch('/v1/events' + query, {headers: headers(), signal: reading.signal, cache: 'no-store'});
+  const response = await request('/v1/events' + query, {signal: reading.signal});
   if (response.status === 401 || response.status === 403) return askForToken(await response.json());
   if (!response.ok) {
     const {detail = 'the answer has the status ' + response.status} = await response.json().catch(() => ({}));

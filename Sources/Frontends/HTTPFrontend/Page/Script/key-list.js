@@ -18,7 +18,7 @@ const byName = new Intl.Collator('en', {numeric: true}).compare;
 
 // Opens a list with the parameters of its link. Without them, it closes the open one.
 function openList(query) {
-  found = query && {rule: query.get('list'), prefix: query.get('prefix') ?? '', only: query.get('only') ?? '',
+  found = query && {rule: query.get('list'), prefix: fromAddress(query, 'prefix') ?? '', only: query.get('only') ?? '',
     sort: Object.hasOwn(orders, query.get('sort')) ? query.get('sort') : 'used', keys: [], rows: listedRows, next: ''};
 }
 
@@ -136,9 +136,10 @@ async function downloadUsage() {
 }
 
 function listAgain() {
-  const value = name => $('find-' + name).value;
+  const value = name => $('find-' + name).value, prefix = trimmed(value('prefix'));
+  keepFromAddress(prefix);
   history.replaceState(null, '', '#' + new URLSearchParams(
-    {list: value('rule'), prefix: trimmed(value('prefix')), only: value('only'), sort: value('sort')}));
+    {list: value('rule'), ...inAddress('prefix', prefix), only: value('only'), sort: value('sort')}));
   route();
 }
 

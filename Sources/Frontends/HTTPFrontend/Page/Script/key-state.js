@@ -85,7 +85,16 @@ async function loadStatus(subject) {
   const terms = ({plan, blockedUntil}) => [plan, Boolean(blockedUntil)].join();
   if (status && subject.status && terms(status) !== terms(subject.status)) subject.result = undefined;
   takeStatus(subject, status, statusReason);
+  if (status && subject === followed) makeLinkable(subject);
   show();
+}
+
+// Gives the address a name for a typed key that can be passed on: its fingerprint, or the key if the rule lists it so.
+function makeLinkable({key, rule, status}) {
+  const name = status.key ?? (isBlank(status) ? undefined : key), place = '#' + new URLSearchParams({key: name, rule});
+  if (name !== undefined && typedTexts.includes(key) && location.hash.includes('typed=')) {
+    history.replaceState(null, '', place);
+  }
 }
 
 function takeStatus(subject, status, statusReason) {

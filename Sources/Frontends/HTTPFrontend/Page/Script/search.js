@@ -50,6 +50,7 @@ on('follow-key', 'input', () => {
 });
 
 on('follow', 'submit', () => {
+  keepFromAddress(typedKey());
   if (typedKey()) location.hash = placeOfKey(typedKey());
   clearTimeout(suggesting);
   $('follow-key').value = '';
