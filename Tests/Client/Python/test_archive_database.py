@@ -1,5 +1,7 @@
 """`millrace-archive` behind a pooler, beside a standby, under time limits and among other roles."""
 
+import os
+import signal
 import subprocess
 import uuid
 
@@ -102,6 +104,75 @@ def test_copy_finds_the_primary_and_verify_is_content_with_the_standby(journal, 
     on_standby.verify("--timeout", "180")
 
 
+def crowd(journal):
+    """Fills the outbox to 60 %, in pages of ten lines."""
+    journal.capacity, journal.page_size = 100, 10
+    while len(journal.lines) - journal.freed < 60:
+        journal.call("ann")
+
+
+def test_a_crowded_outbox_keeps_the_lines_that_a_standby_lacks(journal, mock):
+    with Postgres() as primary, primary.standby() as standby:
+        name = name_of(primary.new_database())
+        archive = Archive(f"host={primary.folder},{standby.folder} user=postgres dbname={name}", mock.addresses)
+        standby.catch_up(primary)
+        with archive.running("copy", stderr=subprocess.PIPE, text=True) as copier:
+            crowd(journal)
+            eventually(lambda: journal.freed > 20 and archive.count() == 60, within=180)
+            standby.catch_up(primary)
+
+            # It is connected, and gets nothing. Then it is not even connected.
+            ((sender,),) = archive.sql("SELECT pid FROM pg_stat_replication")
+            os.kill(sender, signal.SIGSTOP)
+            try:
+                for _ in range(50):
+                    journal.call("bob")
+                eventually(lambda: journal.freed == 60 and archive.count() == 110, within=180)
+                standby.fall_behind()
+            finally:
+                os.kill(sender, signal.SIGCONT)
+            eventually(lambda: not archive.sql("TABLE pg_stat_replication"))
+            for count in (111, 112):
+                journal.call("bob")
+                eventually(lambda count=count: archive.count() == count, within=180)
+            assert journal.freed == 60
+            assert any("the standby 'walreceiver' may lack" in line for line in copier.stderr)
+
+            primary.crash()
+            standby.promote()
+            eventually(lambda: journal.freed > 72 and archive.count() == 112, within=180)
+        assert archive.select("number") == list(range(1, 113))
+        assert archive.select("number", "kind = 'gap'") == []
+
+
+def test_a_standby_that_the_role_cannot_see_may_lack_every_line(journal, mock, pair):
+    primary, standby = pair
+    database = primary.new_database()
+    sql(database, f"GRANT CREATE ON SCHEMA public TO {(role := new_role(database))}")
+    standby.catch_up(primary)
+    archive = Archive(database.replace("postgres@", f"{role}@"), mock.addresses)
+    crowd(journal)
+    assert "grant pg_read_all_stats" in archive.copy()
+    assert journal.freed == 0
+    sql(database, f"GRANT pg_read_all_stats TO {role}")
+    eventually(lambda: archive.copy() and journal.freed > 20, within=180)
+
+
+def test_the_slot_of_a_standby_that_is_away_keeps_the_lines_for_a_while(journal, archive):
+    with psycopg.connect(archive.database, autocommit=True) as connection:
+        connection.execute("SELECT pg_create_physical_replication_slot('away', true)")
+        try:
+            crowd(journal)
+            assert "the standby 'slot away' may lack\n" in archive.copy()
+            assert journal.freed == 0
+            # No page becomes old enough, so only a copier that has given up on the slot acknowledges any.
+            connection.execute("UPDATE millrace_pages SET stored_at = 'infinity'")
+            with archive.running("copy", "--acknowledge-after", "1"):
+                eventually(lambda: journal.freed > 20, within=180)
+        finally:
+            connection.execute("SELECT pg_drop_replication_slot('away')")
+
+
 def test_verify_goes_on_when_its_connection_is_ended(journal, archive):
     journal.call("ann", 5)
     archive.copy()
@@ -126,29 +197,66 @@ def test_it_waits_for_a_free_connection(journal, database, mock):
     assert Archive(database, []).count() == 1
 
 
-def test_pages_erasures_and_restores_get_through_a_limit_on_statements(journal, archive, mock):
-    """A trigger ends each statement that writes over 50 rows, as a time limit would."""
-    archive.copy()
-    archive.sql("""
+def limit_rows(archive, limit):
+    """A trigger ends each statement or transaction that writes over 50 rows, as a time limit would."""
+    count, end = {
+        "statement_timeout": ("0", "RAISE query_canceled"),
+        "transaction_timeout": (
+            "coalesce(nullif(current_setting('test.rows', true), '')::int, 0)",
+            "PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)",
+        ),
+    }[limit]
+    archive.sql(f"""
         CREATE FUNCTION limit_rows() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-            IF (SELECT count(*) FROM written) > 50 THEN RAISE query_canceled; END IF;
+            IF set_config('test.rows', ({count} + (SELECT count(*) FROM written))::text, true)::int > 50 THEN
+                {end};
+            END IF;
             RETURN NULL;
         END $$;
         CREATE TRIGGER inserts AFTER INSERT ON millrace_journal REFERENCING NEW TABLE AS written
             EXECUTE FUNCTION limit_rows();
         CREATE TRIGGER updates AFTER UPDATE ON millrace_journal REFERENCING NEW TABLE AS written
             EXECUTE FUNCTION limit_rows()""")
+
+
+@pytest.mark.parametrize("limit", ["statement_timeout", "transaction_timeout"])
+def test_pages_erasures_and_restores_get_through_a_time_limit(journal, archive, mock, limit):
+    archive.copy()
+    limit_rows(archive, limit)
+    journal.call("cy", id="kept")
     backup = journal.backup()
-    for key in 300 * ["ann", "bob"]:
+    for key in 80 * ["ann", "bob"]:
         journal.call(key)
-    assert archive.copy() == "copied 600 lines\n"
+    assert archive.copy().endswith("copied 161 lines\n")
     journal.erase("ann")
-    assert archive.copy() == "copied 1 line\n"
-    assert archive.select("key", "kind = 'call'") == 300 * [None, "bob"]
+    journal.call("ann")
+    assert archive.copy().endswith("copied 2 lines\n")
+    assert archive.select("key", "kind = 'call'") == ["cy", *80 * [None, "bob"], "ann"]
     assert archive.select("position", "previous_at IS NULL OR previous_at >= at") == [1]
+    assert archive.sql("SELECT amendments FROM millrace_archive") == [([],)]
     archive.verify()
     mock.answers = [backup.restored()]
-    assert "has lost 601 lines" in archive.copy()
+    assert "has lost 162 lines" in archive.copy()
+    assert archive.select("id", "lost_at IS NULL AND kind = 'call'") == ["kept"]
+
+
+def test_an_erasure_that_is_left_half_done_holds_up_verify_until_a_copier_has_finished_it(journal, archive):
+    for _ in range(120):
+        journal.call("ann")
+    archive.copy()
+    limit_rows(archive, "statement_timeout")
+    archive.sql("""
+        CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE insufficient_privilege; END';
+        CREATE CONSTRAINT TRIGGER at_commit AFTER UPDATE ON millrace_journal INITIALLY DEFERRED
+            FOR EACH ROW WHEN (old.position = 2) EXECUTE FUNCTION fail()""")
+    journal.erase("ann")
+    archive.copy(code=78)
+    assert 0 < len(archive.select("key", "key = 'ann'")) < 120
+    archive.sql("DROP TRIGGER at_commit ON millrace_journal")
+    assert "has yet to finish an erasure" in archive.verify("--timeout", "1", code=75)
+    assert archive.copy() == "copied 0 lines\n"
+    assert archive.select("key", "key IS NOT NULL") == []
+    archive.verify()
 
 
 @pytest.mark.parametrize("limit", ["statement_timeout", "the pooler's query_timeout"])

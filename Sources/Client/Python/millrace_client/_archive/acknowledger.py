@@ -1,17 +1,25 @@
 """Lets the nodes free lines, some minutes after they were stored.
 
 PostgreSQL may fail over to a replica that lacks the latest lines. That replica's cursor is as old as its lines, so the
-copier reads them again, if the nodes still have them.
+copier reads them again, if the nodes still have them. A crowded outbox cannot wait for some minutes, so then the
+copier also acknowledges the lines that all replicas have.
 """
 
+import math
+import time
+
 from .._errors import InvalidCall
-from .database import Connection, Database
+from .database import Connection, Database, log
 from .source import Source
+from .standbys import Lag, Standbys
 
 CROWDED = 0.4
 """From this part of the outbox on, lines are acknowledged early. At half, the nodes warn that their reader is away."""
+_WARNING_SECONDS = 60
+"""The least time between two warnings."""
 _RIPE = "SELECT max(position) FROM millrace_pages WHERE stored_at <= clock_timestamp() - %s * interval '1 second'"
 _OLDER_HALF = "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY position) FROM millrace_pages"
+_OLDER_HALF_THROUGH = _OLDER_HALF + " WHERE position <= %s"
 
 
 def note_page(connection: Connection, position: int, cursor: str) -> None:
@@ -24,13 +32,35 @@ def note_page(connection: Connection, position: int, cursor: str) -> None:
 
 class Acknowledger:
     def __init__(self, source: Source, database: Database, delay: float) -> None:
+        self.waits_for_standby = False
+        """The outbox is crowded with lines that a standby lacks."""
         self._source, self._database, self._delay = source, database, delay
+        self._standbys = Standbys(delay)
+        self._warned_at = -math.inf
 
     def run(self, outbox_used: float) -> None:
         self._acknowledge_through(_RIPE, self._delay)
-        if self._delay and outbox_used >= CROWDED:
-            while self._source.outbox_held() >= CROWDED and self._acknowledge_through(_OLDER_HALF):
-                pass
+        self.waits_for_standby = False
+        if not self._delay:
+            return
+        with self._database.transaction() as connection:
+            lag = self._standbys.look(connection)
+        while outbox_used >= CROWDED and (outbox_used := self._source.outbox_held()) >= CROWDED:
+            if lag is None:
+                if not self._acknowledge_through(_OLDER_HALF):
+                    return
+            elif not self._acknowledge_through(_OLDER_HALF_THROUGH, lag.position):
+                if lag.is_behind:
+                    self._wait_for(lag)
+                return
+
+    def _wait_for(self, lag: Lag) -> None:
+        self.waits_for_standby = True
+        if time.monotonic() - self._warned_at < _WARNING_SECONDS:
+            return
+        self._warned_at = time.monotonic()
+        remedy = ". To let 'copy' see how far it is, grant pg_read_all_stats to its role" if lag.is_hidden else ""
+        log.warning("the outbox is crowded, but keeps the lines that the standby '%s' may lack%s", lag.standby, remedy)
 
     def _acknowledge_through(self, choice: str, *values: float) -> bool:
         """`choice` selects the position of a page. Returns whether there was one."""

@@ -9,17 +9,22 @@ import time
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from . import schema, tables
+from psycopg.types.json import Jsonb
+
+from . import amendments, schema, tables
 from .acknowledger import Acknowledger, note_page
+from .amendments import Amender
 from .database import Connection, Database, log
-from .rows import Rows
+from .rows import append
 from .source import MANY_LINES, ForeignCursor, Line, Page, Source
+from .stride import Stride
 from .subscription import reader_name, subscribe
-from .tables import State
-from .text import counted
+from .tables import Amendment, State
 
 WAIT_SECONDS = 20
 """For how long a node holds a request while there is no line."""
+SHORT_WAIT_SECONDS = 1
+"""The same while the outbox is crowded with lines that a standby lacks."""
 PAUSE_SECONDS = 0.2
 """Lines gather for this long once the copier has caught up, since each acknowledgement is a write to the nodes' log."""
 
@@ -38,7 +43,8 @@ class Copier:
         self.copied = 0
         self._source, self._database = source, database
         self._once, self._adopt = once, adopt
-        self._rows, self._acknowledger = Rows(), Acknowledger(source, database, delay)
+        self._amender, self._acknowledger = Amender(database), Acknowledger(source, database, delay)
+        self._stride = Stride()
 
     def run(self) -> None:
         """Returns only with `once`, when it has the lines that were waiting as it began."""
@@ -50,6 +56,7 @@ class Copier:
         while True:
             with self._database.transaction() as connection:
                 state = tables.state(connection)
+            state = self._amender.finish(state)
             reading = self._read(state, wait)
             lines = reading.page.lines
             # A backup may be older than the reader.
@@ -61,7 +68,7 @@ class Copier:
             self._acknowledger.run(reading.page.outbox_used)
             self._database.note_progress()
             if not self._once:
-                wait = WAIT_SECONDS
+                wait = SHORT_WAIT_SECONDS if self._acknowledger.waits_for_standby else WAIT_SECONDS
                 time.sleep(PAUSE_SECONDS if len(lines) < MANY_LINES else 0)
             elif not lines or any(line["cursor"] == end for line in lines):
                 return
@@ -82,46 +89,68 @@ class Copier:
         return reading
 
     def _store(self, state: State, reading: Reading) -> bool:
-        """Returns False if another copier was faster."""
+        """In parts, if the database's time limits demand it. Returns False if another copier was faster."""
+
+        def store_part(after: int, through: int) -> State | None:
+            part = Reading(state.cursor if after else reading.after, reading.page.part(after, through))
+            return self._store_at_once(state, part)
+
+        for stored in self._stride.walk(0, max(1, len(reading.page.lines)), store_part):
+            if stored is None:
+                return False
+            self._database.note_progress()
+            if (state := self._amender.finish(stored)).cursor != stored.cursor:
+                return False
+        return True
+
+    def _store_at_once(self, state: State, reading: Reading) -> State | None:
+        """Returns the new state, or None if another copier was faster."""
         page = reading.page
         with self._database.transaction() as connection:
             # A gap or a loss gets the time of the next line. Until that comes, a cursor that the cluster knows stays.
             if not page.lines and (page.missed or reading.after is not None):
-                return tables.state(connection) == state
+                return state if tables.state(connection) == state else None
             if tables.state(connection, lock=True) != state:
-                return False
+                return None
             is_second_restore = reading.after not in (None, state.cursor)
             lines = _unknown(connection, page.lines, state) if not is_second_restore else page.lines
             last_number = _former_number(connection, state) if is_second_restore else state.number
             rows = tables.with_gap(lines, last_number=last_number, missed=page.missed and len(lines) == len(page.lines))
-            new, lost = replace(state, cursor=page.next, position=state.position + len(rows)), 0
+            new = replace(state, cursor=page.next, position=state.position + len(rows))
+            due: list[Amendment] = []
             if rows:
                 new = replace(new, number=rows[-1]["number"], at=datetime.fromisoformat(rows[-1]["at"]))
                 new = _with_former(new, state, reading.after, rows)
                 if is_second_restore:
-                    lost += self._rows.take_back_restore(connection, rows[0]["at"], state)
+                    due += amendments.of_second_restore(connection, rows[0], state)
                 if rows[0]["number"] <= last_number:
-                    lost += self._rows.lose_from(connection, rows[0], state)
-                self._rows.append(connection, rows, state)
-            connection.execute(
-                "UPDATE millrace_archive"
-                " SET cursor = %s, position = %s, number = %s, former_cursor = %s, former_position = %s, at = %s",
-                (new.cursor, new.position, new.number, new.former_cursor, new.former_position, new.at),
-            )
+                    due.append(amendments.of_loss(rows[0], state))
+                due += amendments.of_names(rows, state)
+                append(connection, rows, state)
+            # Unless the database has a time limit, nobody sees a line without the changes that it brings.
+            if self._stride.has_met_limit:
+                new, due = replace(new, amendments=due), []
+            finished = [amendments.amend(connection, amendment) for amendment in due]
+            _write_state(connection, new)
             note_page(connection, new.position, page.next)
         self.copied += len(lines)
-        if lost:
-            log.warning(
-                "the cluster has lost %s of the archive; their lost_at is %s. Run 'millrace-archive replay'",
-                *(counted(lost, "line"), rows[0]["at"]),
-            )
+        for amendment in finished:
+            amendments.announce(amendment)
         if len(rows) > len(lines):
             log.warning(
                 "lines before number %s are gone: the archive was no reader then, a full outbox has dropped them, or "
                 "the database has gone back in time. If keys were erased in that time, erase them again",
                 lines[0]["number"],
             )
-        return True
+        return new
+
+
+def _write_state(connection: Connection, new: State) -> None:
+    query = """
+        UPDATE millrace_archive SET cursor = %s, position = %s, number = %s, former_cursor = %s, former_position = %s,
+            at = %s, amendments = %s"""
+    places = (new.cursor, new.position, new.number, new.former_cursor, new.former_position)
+    connection.execute(query, (*places, new.at, Jsonb(new.amendments)))
 
 
 def _unknown(connection: Connection, lines: list[Line], state: State) -> list[Line]:

@@ -37,17 +37,14 @@ _LASTING_REFUSAL = re.compile(
 
 
 class Behind(Exception):
-    """The server lacks lines that the archive has had. It is a standby that lags, or has been one."""
+    """The server lacks lines that the archive has had. It is a standby that lags, or has been one.
+
+    Or its rows lack a change that `copy` is making.
+    """
 
 
-# A database is read-only for a while when another one takes its place. A time limit may hit a SAVEPOINT too.
-_OUTAGES = (
-    Unavailable,
-    Behind,
-    psycopg.OperationalError,
-    errors.ReadOnlySqlTransaction,
-    errors.InFailedSqlTransaction,
-)
+# A database is read-only for a while when another one takes its place.
+_OUTAGES = (Unavailable, Behind, psycopg.OperationalError, errors.ReadOnlySqlTransaction)
 
 
 class Database:

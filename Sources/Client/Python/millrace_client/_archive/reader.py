@@ -21,7 +21,14 @@ class Reader:
         self._rows, self._times = Stride(_MOST_ROWS), Stride()
 
     def state(self) -> State:
-        return self._database.ask(tables.state)
+        """Waits until the stored rows agree with the latest lines."""
+
+        def settled(connection: Connection) -> State:
+            if (state := tables.state(connection)).amendments:
+                raise Behind("'copy' has yet to finish an erasure, or another change of stored lines")
+            return state
+
+        return self._database.ask(settled)
 
     def load(self, after: int, through: int) -> None:
         """Copies the rows at these positions into the scratch file."""

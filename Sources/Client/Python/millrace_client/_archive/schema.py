@@ -97,7 +97,8 @@ SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS jo
 FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits'
 GROUP BY rule, key, window_start, job, plan HAVING bool_or(lost_at IS NULL);
 """
-_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES, _PLANS, _READER_AND_REPLAYS, _LABELS_OF_COMMITS)
+_AMENDMENTS = "ALTER TABLE millrace_archive ADD amendments jsonb NOT NULL DEFAULT '[]'"
+_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES, _PLANS, _READER_AND_REPLAYS, _LABELS_OF_COMMITS, _AMENDMENTS)
 """Each leads to the next version. None may change once it is released, or take longer for a large archive."""
 _RELATIONS = """
     SELECT oid FROM pg_class WHERE oid IN (SELECT to_regclass(name) FROM unnest(

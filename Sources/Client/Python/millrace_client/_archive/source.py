@@ -26,6 +26,11 @@ class Page:
     outbox_used: float
     """The part of the outbox that lines fill. At 1, it is full."""
 
+    def part(self, after: int, through: int) -> "Page":
+        """The page that the nodes would have sent with only these of its lines."""
+        cursor = self.next if through >= len(self.lines) else self.lines[through - 1]["cursor"]
+        return Page(self.lines[after:through], cursor, self.missed and after == 0, self.outbox_used)
+
 
 class ForeignCursor(Failure):
     def __init__(self) -> None:

@@ -1,4 +1,4 @@
-"""Splits work into statements that are short enough for the database."""
+"""Splits work into transactions that are short enough for the database."""
 
 import math
 import time
@@ -10,7 +10,7 @@ from .database import T
 
 
 class Stride:
-    """How much one statement of some kind takes on: all at first, and less once the database has ended one.
+    """How much one transaction of some kind takes on: all at first, and less once the database has ended one.
 
     It asks for no setting, since a pooler and a standby have time limits of their own.
     """
@@ -20,6 +20,10 @@ class Stride:
         self._limit = math.inf
         """The seconds after which the database has last ended a statement."""
 
+    @property
+    def has_met_limit(self) -> bool:
+        return self._limit < math.inf
+
     def walk(self, after: int, through: int, step: Callable[[int, int], T]) -> Iterator[T]:
         """Calls `step(after, through)` for parts of that range, in order. A step must roll back when it fails."""
         while after < through:
@@ -28,7 +32,7 @@ class Stride:
                 result = step(after, after + size)
             except psycopg.OperationalError as error:
                 self._size, self._limit = max(1, size // 4), time.monotonic() - began
-                # A pooler ends the connection instead. Then the caller begins anew, with smaller steps.
+                # A pooler or transaction_timeout ends the connection instead. Then the caller comes again.
                 if size == 1 or not isinstance(error, psycopg.errors.QueryCanceled):
                     raise
                 continue

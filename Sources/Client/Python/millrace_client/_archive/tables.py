@@ -2,12 +2,13 @@
 
 from dataclasses import dataclass, field
 from datetime import datetime
+from typing import Literal, TypedDict
 
 from .database import Connection
 from .failure import Exit, Failure
 from .source import Line
 
-VERSION = 5
+VERSION = 6
 
 COLUMNS = (
     *("position", "number", "at", "kind", "rule", "key", "id", "labels", "made_by", "window_start"),
@@ -16,6 +17,20 @@ COLUMNS = (
 """Those of release 0.5.0 that a checksum covers."""
 LATER_COLUMNS = {"plan": 3, "terms": 4, "fingerprint": 4}
 """The others, each with the version that has added it."""
+
+AmendmentKind = Literal["erase", "hash", "lose", "regain"]
+
+
+class Amendment(TypedDict):
+    """A change that the rows at the positions from `after + 1` to `through` still need. It is stored as JSON."""
+
+    kind: AmendmentKind
+    after: int
+    through: int
+    values: dict[str, object]
+    """The parameters of the kind's statement."""
+    changed: int
+    """The number of rows so far."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +54,8 @@ class State:
     """The name under which it has last read the journal."""
     salt: str = ""
     """For the fingerprints of erased keys."""
+    amendments: list[Amendment] = field(default_factory=list)
+    """In their order. No line is stored while there are any."""
 
 
 def exist(connection: Connection) -> bool:
