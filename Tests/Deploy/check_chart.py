@@ -10,9 +10,10 @@ import sys
 import tempfile
 from pathlib import Path
 
+import check_updates
+from check_updates import CHART, MANIFEST
 from kubernetes_stand_in import IPV6_NAMESPACE, Kubernetes, Object, Pod, run, wait_for
-
-CHART = "docs/deploy/helm/millrace"
+from paper_pods import start_controllers
 
 
 def helm(namespace: str, release: str, values: Object) -> None:
@@ -243,7 +244,8 @@ def one_node_needs_no_options(kubernetes: Kubernetes) -> None:
 
 def the_plain_manifest_forms_a_cluster(kubernetes: Kubernetes) -> None:
     new_secret("default", "millrace", {"secret": run("millrace", "secret", "new"), "tokens": new_token()[1]})
-    run("kubectl", "apply", "--validate=strict", "--warnings-as-errors", "-f", "docs/deploy/kubernetes.yaml")
+    run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
+    run("kubectl", "apply", "--validate=strict", "--warnings-as-errors", "-f", MANIFEST)
     pods = start(kubernetes, "default", "millrace", 3)
     check_pod(pods[0])
     for pod in pods:
@@ -266,6 +268,8 @@ def main() -> None:
                 all_options_work_together,
                 one_node_needs_no_options,
                 the_plain_manifest_forms_a_cluster,
+                start_controllers,
+                *check_updates.CHECKS,
             ]:
                 print(check.__name__.replace("_", " "), flush=True)
                 check(kubernetes)

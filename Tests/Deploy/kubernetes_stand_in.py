@@ -65,10 +65,11 @@ class Kubernetes:
             "link set pods up",
         ]:
             run("ip", *words.split())
+        self._token = secrets.token_hex()
         self._start_server()
 
     def _start_server(self) -> None:
-        folder, token = self.folder, secrets.token_hex()
+        folder, token = self.folder, self._token
         (folder / "users").write_text(f"{token},admin,admin,system:masters\n")
         run("openssl", "genrsa", "-out", folder / "accounts.key", "2048")
         self.start("etcd", ["etcd", f"--data-dir={folder}/etcd"])
@@ -101,6 +102,15 @@ class Kubernetes:
 
     def get(self, namespace: str, kind: str, name: str) -> Object:
         return json.loads(run("kubectl", "get", "-n", namespace, kind, name, "-o", "json"))
+
+    def ask(self, method: str, path: str, body: Object | None = None) -> Object:
+        """Calls the API server, which costs much less than `kubectl`."""
+        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
+        content = None if body is None else json.dumps(body).encode()
+        request = urllib.request.Request(f"https://127.0.0.1:6443{path}", content, headers, method=method)
+        context = ssl.create_default_context(cafile=self.folder / "server/apiserver.crt")
+        with urllib.request.urlopen(request, timeout=60, context=context) as response:
+            return json.load(response)
 
     def connect(self, network: str, names: list[str], ipv6: bool) -> str:
         """Makes a pod's network if it is new, and returns its only address."""

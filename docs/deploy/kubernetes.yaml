@@ -48,6 +48,11 @@ spec:
   replicas: 3
   # A new cluster forms only when all its nodes are there.
   podManagementPolicy: Parallel
+  # A rolling update would stop a healthy pod while another one is down, so replace-pods.sh replaces the pods.
+  # The null removes what Kubernetes has added to a StatefulSet with rolling updates.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  # Callers return to a node before the next one stops.
+  minReadySeconds: 5
   selector:
     matchLabels: {app: millrace}
   template:
@@ -55,9 +60,10 @@ spec:
       labels: {app: millrace}
     spec:
       terminationGracePeriodSeconds: 20
+      automountServiceAccountToken: false
       # Otherwise Kubernetes adds variables such as MILLRACE_API_PORT, which are no settings of Millrace.
       enableServiceLinks: false
-      securityContext: {runAsUser: 10001, runAsNonRoot: true, fsGroup: 10001}
+      securityContext: {runAsUser: 10001, runAsNonRoot: true, fsGroup: 10001, seccompProfile: {type: RuntimeDefault}}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -113,6 +119,7 @@ spec:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 5
             failureThreshold: 6
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources:
             # A node plans for its limit. If it requested less, it would be the first pod that a full machine evicts.
             requests: {cpu: 500m, memory: 2Gi}

@@ -51,6 +51,7 @@ terminationGracePeriodSeconds: 20
 persistence:
   # Without it, the rules and all usage are lost when a majority of the pods are replaced at once.
   enabled: true
+  # To raise it later, follow "Larger volumes" in docs/deploy/README.md.
   size: 2Gi
   # The default is the cluster's default class.
   storageClass: ""

@@ -88,3 +88,24 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
   {{- fail "a new cluster forms only when all its founders run: lower founders, or raise replicas" -}}
 {{- end -}}
 {{- end -}}
+
+{{/* Refuses to drop the pod of a member, which may be part of the majority. A removed node is not ready. */}}
+{{- define "millrace.checkShrinking" -}}
+{{- range $number := untilStep (int .Values.replicas) 7 1 -}}
+  {{- $name := printf "%s-%d" (include "millrace.name" $) $number -}}
+  {{- range dig "status" "conditions" list (lookup "v1" "Pod" $.Release.Namespace $name) -}}
+    {{- if and $.Values.replicas (eq .type "Ready") (eq .status "True") -}}
+      {{- fail (printf "pod %s is still a member: raise replicas, or first run 'millrace member remove %d'" $name (add1 $number)) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Helm 4 applies on the server, which cannot remove a field that Kubernetes has added. It would fail halfway. */}}
+{{- define "millrace.checkStrategy" -}}
+{{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "millrace.name" .) -}}
+{{- if and (dig "spec" "updateStrategy" "rollingUpdate" nil $present) (semverCompare ">=4.0.0-0" .Capabilities.HelmVersion.Version) -}}
+  {{- $patch := `{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}` -}}
+  {{- fail (printf "the StatefulSet still has rolling updates. This restarts no pod; run it first: kubectl --namespace %s patch statefulset %s -p '%s'" .Release.Namespace (include "millrace.name" .) $patch) -}}
+{{- end -}}
+{{- end -}}

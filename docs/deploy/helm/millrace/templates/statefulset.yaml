@@ -1,4 +1,6 @@
 {{- include "millrace.check" . -}}
+{{- include "millrace.checkShrinking" . -}}
+{{- include "millrace.checkStrategy" . -}}
 {{- $secrets := dict "secret" (include "millrace.secret" .) "tokens" (include "millrace.tokens" .) "tls" .Values.tls.existingSecret -}}
 {{- $maps := dict "settings" (include "millrace.name" .) "rules" (include "millrace.rules" .) -}}
 apiVersion: apps/v1
@@ -11,8 +13,11 @@ metadata:
 spec:
   serviceName: {{ include "millrace.name" . }}
   replicas: {{ .Values.replicas }}
-  # A new cluster forms only when all its nodes are there. Updates still replace one pod at a time.
+  # A new cluster forms only when all its nodes are there.
   podManagementPolicy: Parallel
+  # A rolling update would stop a healthy pod while another one is down, so replace-pods.sh replaces the pods.
+  # The null removes what Kubernetes has added to a StatefulSet with rolling updates.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   # Callers return to a node before the next one stops.
   minReadySeconds: 5
   selector:
