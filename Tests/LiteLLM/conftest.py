@@ -2,11 +2,11 @@ from collections.abc import Iterator
 
 import pytest
 from books import Books
-from gateway import EXAMPLE, Gateway
+from gateway import Gateway
+from secured_nodes import SecuredNodes
 from upstream import Upstream
 
 from millrace_client import Client
-from real_nodes import RealNodes
 
 
 @pytest.fixture(scope="session")
@@ -17,23 +17,21 @@ def upstream() -> Iterator[Upstream]:
 
 
 @pytest.fixture(scope="session")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealNodes]:
-    # `wait_until_ready` asks for the rule `api`.
-    rules = (EXAMPLE / "rules.yaml").read_text() + "  - {name: api, rate: 1/s}\n"
-    with RealNodes(tmp_path_factory.mktemp("nodes"), 3, rules=rules) as nodes:
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredNodes]:
+    with SecuredNodes(tmp_path_factory.mktemp("nodes")) as nodes:
         nodes.wait_until_ready()
         yield nodes
 
 
 @pytest.fixture(scope="session")
-def limiter(nodes: RealNodes) -> Iterator[Client]:
-    with Client(nodes.addresses) as client:
+def limiter(nodes: SecuredNodes) -> Iterator[Client]:
+    with Client(nodes.addresses, token=nodes.tokens["admin"]) as client:
         yield client
 
 
 @pytest.fixture(scope="session")
-def gateway(tmp_path_factory: pytest.TempPathFactory, nodes: RealNodes, upstream: Upstream) -> Iterator[Gateway]:
-    gateway = Gateway(tmp_path_factory.mktemp("gateway"), nodes.addresses, upstream)
+def gateway(tmp_path_factory: pytest.TempPathFactory, nodes: SecuredNodes, upstream: Upstream) -> Iterator[Gateway]:
+    gateway = Gateway(tmp_path_factory.mktemp("gateway"), nodes.addresses, nodes.tokens["decide"], upstream)
     yield gateway
     gateway.kill()
 

@@ -40,17 +40,17 @@ _seeds = itertools.count(1)
 
 
 class Gateway:
-    def __init__(self, folder: Path, nodes: list[str], upstream: Upstream) -> None:
+    def __init__(self, folder: Path, nodes: list[str], token: str, upstream: Upstream) -> None:
         self.upstream = upstream
         (self.port,) = free_ports(1)
         self.log = folder / "litellm.log"
         self._environment = SETTINGS | {
             "PYTHONPATH": str(ROOT / "Sources/Client/Python"),
             "MILLRACE_URL": ",".join(nodes),
+            "MILLRACE_TOKEN": token,
             "UPSTREAM_URL": upstream.url,
             "UPSTREAM_KEY": "unused",
             "LITELLM_MASTER_KEY": f"sk-{uuid.uuid4().hex}",
-            "GRACEFUL_SHUTDOWN_TIMEOUT": "1",
         }
         self.start()
 
@@ -101,6 +101,7 @@ class Chat:
         *,
         key: str = "sk-ann",
         call_id: str | None = None,
+        headers: dict[str, str] | None = None,
         **options: Any,
     ) -> None:
         seed = next(_seeds)
@@ -112,7 +113,7 @@ class Chat:
         self.error: str | None = None
         self._is_stream = bool(options.get("stream"))
         body = {"model": "large", "messages": [{"role": "user", "content": "Hello"}], "seed": seed, **options}
-        headers = {"Authorization": f"Bearer {key}", "x-litellm-call-id": self.id}
+        headers = {"Authorization": f"Bearer {key}", "x-litellm-call-id": self.id, **(headers or {})}
         self._connection = gateway.send("POST", "/v1/chat/completions", body, headers)
         self._reading = self._read()
 

@@ -4,18 +4,16 @@ import random
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
-from http.client import IncompleteRead
-from typing import Any
+from typing import Any, get_args
 
 import pytest
 from books import Books, Item, item_of
 from gateway import ESTIMATED_PROMPT_TOKENS, Chat, Gateway
+from secured_nodes import SecuredNodes
 from upstream import End, Field, Script
 
 from archives import Archive, Postgres, sql
 from mock_nodes import eventually
-from real_nodes import RealNodes
 
 both_ways = pytest.mark.parametrize("stream", [False, True], ids=["plain", "stream"])
 
@@ -24,7 +22,9 @@ both_ways = pytest.mark.parametrize("stream", [False, True], ids=["plain", "stre
     "options",
     [
         {},
-        {"no-log": True},
+        {"temperature": 0.5, "top_p": 1, "stop": ["."], "user": "ann", "response_format": {"type": "json_object"}},
+        {"tools": [{"type": "function", "function": {"name": "f"}}], "tool_choice": "auto"},
+        {"messages": [{"role": "user", "content": [{"type": "text", "text": "Hello"}]}]},
         {"stream": True},
         {"stream": True, "stream_options": {"include_usage": True}},
         {"stream": True, "stream_options": {"include_usage": False}},
@@ -88,7 +88,7 @@ def test_a_stream_that_breaks_bills_its_words(gateway: Gateway, books: Books, en
     books.enter(chat)
 
 
-@pytest.mark.parametrize("field", ["content", "reasoning_content", "tool_calls"])
+@pytest.mark.parametrize("field", get_args(Field))
 def test_a_caller_who_hangs_up_pays_for_the_words_so_far(gateway: Gateway, books: Books, field: Field) -> None:
     chat = Chat(gateway, Script(7, "stall", field), stream=True).read(7)
     chat.hang_up()
@@ -131,7 +131,7 @@ def test_two_calls_with_the_same_id_are_both_billed(gateway: Gateway, books: Boo
 
 
 def test_the_bill_of_many_calls_is_exact_while_each_node_is_killed(
-    gateway: Gateway, books: Books, nodes: RealNodes
+    gateway: Gateway, books: Books, nodes: SecuredNodes
 ) -> None:
     def call(seed: int) -> Chat:
         chance = random.Random(seed)
@@ -155,7 +155,9 @@ def test_the_bill_of_many_calls_is_exact_while_each_node_is_killed(
             nodes.wait_until_ready()
 
 
-def test_an_outage_refuses_new_calls_and_bills_a_stream_later(gateway: Gateway, books: Books, nodes: RealNodes) -> None:
+def test_an_outage_refuses_new_calls_and_bills_a_stream_later(
+    gateway: Gateway, books: Books, nodes: SecuredNodes
+) -> None:
     script = Script(7, gate=(gate := threading.Event()))
     running = Chat(gateway, Script(end="reject"), script, stream=True).read(7)
     for node in range(3):
@@ -179,23 +181,34 @@ def test_an_outage_refuses_new_calls_and_bills_a_stream_later(gateway: Gateway, 
     eventually(is_served)
 
 
-def test_a_proxy_that_stops_bills_its_open_streams(gateway: Gateway, books: Books) -> None:
-    chat = Chat(gateway, Script(end="reject"), Script(7, "stall"), stream=True).read(7)
+def test_a_proxy_bills_its_open_streams_before_kubernetes_would_kill_it(gateway: Gateway, books: Books) -> None:
+    silent = Chat(gateway, Script(end="reject"), Script(7, "stall"), stream=True).read(7)
+    endless = Chat(gateway, Script(900, "stall", pause=0.2), stream=True).read(1)
+    short = Chat(gateway, Script(7, gate=(short_gate := threading.Event())), stream=True).read(7)
+    late = Chat(gateway, Script(7, gate=(late_gate := threading.Event())))
+    eventually(lambda: late.large.request)
+    killer = threading.Timer(29.5, gateway.kill)
     gateway.process.terminate()
-    gateway.process.wait(timeout=60)
-    with suppress(IncompleteRead):
-        chat.read()
-    gateway.start()
-    assert (chat.model, chat.tokens) == ("small", 15)
-    books.enter(chat)
+    killer.start()
+    try:
+        time.sleep(1)
+        short_gate.set()
+        books.enter(short.read(), endless.read())
+        late_gate.set()
+        books.enter(late.read(), silent)
+    finally:
+        killer.join()
+        gateway.start()
+    assert (short.tokens, silent.model, silent.tokens, late.response.status) == (57, "small", 15, 503)
+    assert "The gateway is stopping" in str(endless.error)
 
 
-def test_the_archive_has_the_same_items(gateway: Gateway, books: Books, nodes: RealNodes) -> None:
+def test_the_archive_has_the_same_items(gateway: Gateway, books: Books, nodes: SecuredNodes) -> None:
     books.enter(Chat(gateway, Script(end="reject"), Script(20), max_tokens=20).read())
     query = """SELECT key, labels->>'key', labels->>'call', labels->>'model', sum(tokens) FROM millrace_items
         GROUP BY 1, 2, 3, 4 HAVING sum(tokens) <> 0"""
     with Postgres() as server:
-        archive = Archive(server.new_database(), nodes.addresses)
+        archive = Archive(server.new_database(), nodes.addresses, MILLRACE_TOKEN=nodes.tokens["admin"])
         archive.copy()
         archive.verify()
         assert {Item(*names): tokens for *names, tokens in sql(archive.database, query)} == +books.ledger

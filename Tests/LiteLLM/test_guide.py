@@ -1,5 +1,6 @@
 """The guide docs/guides/litellm.md does what it says."""
 
+import json
 from pathlib import Path
 
 from gateway import EXAMPLE, SETTINGS
@@ -22,4 +23,7 @@ def test_the_guide_prints_what_it_shows(upstream: Upstream, tmp_path: Path) -> N
             .replace("millrace dev", f"millrace dev --nodes 1 --port-offset {offset}")
         )
     settings = Step("export " + " ".join(f"{name}='{value}'" for name, value in SETTINGS.items()))
-    follow([settings, *steps], 3 * [f"127.0.0.1:{8081 + offset}"], tmp_path)
+    outbox_empties = Step("until millrace journal readers | grep -Eq '^ *file +0 '; do sleep 0.2; done")
+    follow([settings, *steps[:-1], outbox_empties, steps[-1]], 3 * [f"127.0.0.1:{8081 + offset}"], tmp_path)
+    lines = [json.loads(line) for line in (tmp_path / "journal.jsonl").read_text().splitlines()]
+    assert [line["kind"] for line in lines if line.get("key") == "acme"] == 2 * ["reserve", "commit"]

@@ -78,8 +78,23 @@ def test_a_fallback_counts_under_the_rate_of_its_model(gateway: Gateway, books: 
     assert chat.words == 5
 
 
-def test_a_call_above_the_whole_budget_has_no_time_to_retry(gateway: Gateway, books: Books) -> None:
-    chat = Chat(gateway, Script(5), max_tokens=200_000).read()
+LONG_SCHEMA = {"name": "f", "description": 150_000 * " word"}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"max_tokens": 200_000},
+        {"tools": [{"type": "function", "function": LONG_SCHEMA}]},
+        {"functions": [LONG_SCHEMA]},
+        {"response_format": {"type": "json_schema", "json_schema": LONG_SCHEMA}},
+    ],
+    ids=lambda options: next(iter(options)),
+)
+def test_a_call_above_the_whole_budget_has_no_time_to_retry(
+    gateway: Gateway, books: Books, options: dict[str, Any]
+) -> None:
+    chat = Chat(gateway, Script(5), **options).read()
     assert (chat.response.status, chat.response.headers["Retry-After"], chat.large.request) == (429, None, None)
     assert "above the 100000 tokens" in str(chat.error)
 
@@ -97,6 +112,16 @@ def test_a_call_above_the_whole_budget_has_no_time_to_retry(gateway: Gateway, bo
         {"messages": None},
         {"messages": "Hello"},
         {"messages": [5]},
+        {"functions": 5},
+        {"max_tokens": 1, "extra_body": {"max_tokens": 150_000}},
+        {"max_tokens": 1, "best_of": 100},
+        {"num_retries": 100},
+        {"fallbacks": ["small"]},
+        {"metadata": {"model_group": "small"}},
+        {"no-log": True},
+        {"tools": [{"type": "web_search"}]},
+        {"messages": [{"role": "user", "content": [{"type": "file", "file": {"file_id": "file-1"}}]}]},
+        {"headers": {"x-litellm-num-retries": "100"}},
     ],
     ids=str,
 )
@@ -109,3 +134,5 @@ def test_only_known_keys_and_billed_routes_are_served(gateway: Gateway, books: B
     assert Chat(gateway, Script(5), key="sk-eve").read().response.status == 401
     assert gateway.status_of("POST", "/v1/embeddings", {"model": "large", "input": "Hello"}) == 403
     assert gateway.status_of("GET", "/health") == 403
+    hello = {"model": "large", "messages": [{"role": "user", "content": "Hello"}]}
+    assert gateway.status_of("POST", "/v1/chat/completions?model=small", hello) == 400

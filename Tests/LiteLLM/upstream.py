@@ -15,7 +15,7 @@ FAILURE = {"error": {"message": "The model is down.", "type": "server_error", "c
 End = Literal["finish", "reject", "error", "drop", "quit", "stall"]
 """`reject` is a status 500, and `error` an event in the stream. `drop` breaks the connection, `quit` ends the response
 without its last chunks, and `stall` waits until the proxy hangs up."""
-Field = Literal["content", "reasoning_content", "tool_calls"]
+Field = Literal["content", "reasoning_content", "refusal", "tool_calls", "function_call"]
 
 
 @dataclass
@@ -76,10 +76,12 @@ class Handler(BaseHTTPRequestHandler):
     def stream(self, script: Script) -> None:
         self.begin(200, {"Content-Type": "text/event-stream", "Transfer-Encoding": "chunked"})
         self.delta({"role": "assistant", "content": ""})
-        tool_calls = [{"index": 0, "id": "call-1", "type": "function", "function": {"name": "f", "arguments": " word"}}]
+        function = {"name": "f", "arguments": " word"}
+        tool_calls = [{"index": 0, "id": "call-1", "type": "function", "function": function}]
+        word = {"tool_calls": tool_calls, "function_call": function}.get(script.field, " word")
         for _ in range(script.words):
             script.sent += 1
-            self.delta({script.field: tool_calls if script.field == "tool_calls" else " word"})
+            self.delta({script.field: word})
             time.sleep(script.pause)
         if script.gate:
             script.gate.wait()

@@ -1,5 +1,7 @@
 """Limits and bills the chat completions of a LiteLLM proxy. docs/guides/litellm.md explains it."""
 
+import asyncio
+import json
 import logging
 import os
 import weakref
@@ -13,6 +15,7 @@ from fastapi import HTTPException
 from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy import proxy_server
 from litellm.proxy._types import UserAPIKeyAuth
+from litellm.proxy.shutdown.graceful_shutdown_manager import GracefulShutdownManager
 
 from millrace_client import AsyncClient, AsyncReservation, MillraceError, Permit, Unavailable
 
@@ -20,9 +23,11 @@ DEFAULT_MAX_TOKENS = 1000
 """The longest answer for a request that names no limit."""
 TTL_SECONDS = 600
 """How long a reservation lasts. No answer should take longer."""
+COMMIT_SECONDS = 10
+"""How much of LiteLLM's time to stop is kept for the last commits."""
 
 log = logging.getLogger("billing")
-limiter = AsyncClient(os.environ["MILLRACE_URL"].split(","))
+limiter = AsyncClient(os.environ["MILLRACE_URL"].split(","), token=os.environ.get("MILLRACE_TOKEN") or None)
 
 
 @dataclass
@@ -36,15 +41,19 @@ class Call:
     """An estimate, from LiteLLM's tokenizer."""
     delivered: int = 0
     """The tokens to bill so far. The prompt counts once a part of the answer is on its way."""
+    is_ended: bool = False
+    """Its commit has begun, so it can bill no more."""
 
     def note(self, answer: Any) -> None:
         """Takes the model and the provider's own count from an answer or a chunk, if it has them."""
+        self.refuse_if_ended()
         headers = answer._hidden_params.get("additional_headers") or {}
         self.answering_model = headers.get("x-litellm-model-group") or self.answering_model
         if usage := getattr(answer, "usage", None):
             self.delivered = usage.total_tokens or self.delivered
 
     def note_chunk(self, chunk: Any) -> None:
+        self.refuse_if_ended()
         # The provider's count comes last, so a stream that ends early has only this estimate.
         if text := text_of(chunk):
             tokens = litellm.token_counter(self.answering_model, text=text)
@@ -52,11 +61,18 @@ class Call:
         self.note(chunk)
         self.reservation.progress(self.costs())
 
+    def refuse_if_ended(self) -> None:
+        if self.is_ended:
+            raise HTTPException(503, "The gateway is stopping.", {"Retry-After": "1"})
+
     def costs(self) -> list[int]:
         """For the team, the key and the requested model. A call that fails is still one of the key's requests."""
         return [self.delivered, 1, self.delivered if self.answering_model == self.requested_model else 0]
 
     async def commit(self) -> None:
+        if self.is_ended:
+            return
+        self.is_ended = True
         # After a hang-up, the server cancels each `await` of the request that is not shielded.
         with anyio.CancelScope(shield=True):
             try:
@@ -76,6 +92,17 @@ class Hooks(CustomLogger):
         # Each request has a `UserAPIKeyAuth` of its own, and all hooks get it, so its identity finds the call.
         # LiteLLM's call id would not do: callers can choose it, and two of them could choose the same.
         self.calls: dict[int, Call] = {}
+        self.watcher: asyncio.Task[None] | None = None
+
+    async def async_setup_proxy(self) -> None:
+        self.watcher = asyncio.create_task(self.commit_before_the_stop())
+
+    async def commit_before_the_stop(self) -> None:
+        """After SIGTERM, LiteLLM waits for open calls as long as Kubernetes does, which leaves no time for commits."""
+        stop = GracefulShutdownManager
+        while not stop.is_shutting_down() or stop.remaining() > COMMIT_SECONDS:  # noqa: ASYNC110 (it has no event)
+            await asyncio.sleep(0.25)
+        await asyncio.gather(*(call.commit() for call in list(self.calls.values())))
 
     async def async_pre_call_hook(
         self, user_api_key_dict: UserAPIKeyAuth, cache: object, data: dict[str, Any], call_type: str
@@ -97,13 +124,14 @@ class Hooks(CustomLogger):
     async def async_post_call_streaming_iterator_hook(
         self, user_api_key_dict: UserAPIKeyAuth, response: Any, request_data: dict[str, Any]
     ) -> AsyncGenerator[object, None]:
-        call = self.calls.pop(id(user_api_key_dict))
+        call = self.calls[id(user_api_key_dict)]
         try:
             call.note(response)
             async for chunk in response:
                 call.note_chunk(chunk)
                 yield chunk
         finally:
+            self.calls.pop(id(user_api_key_dict), None)
             await call.commit()
 
     async def async_post_call_failure_hook(
@@ -126,7 +154,8 @@ async def reserve(caller: UserAPIKeyAuth, request: dict[str, Any]) -> Call:
     # LiteLLM also takes a deployment's id, or several models with commas. Those would escape the model's rate.
     if not isinstance(model, str) or router is None or model not in router.registry().names():
         raise HTTPException(400, "The model is unknown. /v1/models lists the models.")
-    prompt_tokens = estimate_prompt(model, request)
+    # A huge prompt must not hold up the other callers' streams.
+    prompt_tokens = await asyncio.to_thread(estimate_prompt, model, request)
     most = prompt_tokens + limit_answer(request)
     team, key = str(caller.team_id), f"{caller.team_id}/{caller.key_alias}"
     permits = [Permit("teams", team, most), Permit("keys", key, 1), Permit("models", model, most)]
@@ -141,12 +170,17 @@ async def reserve(caller: UserAPIKeyAuth, request: dict[str, Any]) -> Call:
 
 
 def estimate_prompt(model: str, request: dict[str, Any]) -> int:
-    messages, tools = request.get("messages"), request.get("tools")
+    messages, schema = request.get("messages"), request.get("response_format")
     try:
+        functions = [{"type": "function", "function": function} for function in request.get("functions") or []]
+        tools: Any = [*(request.get("tools") or []), *functions]
         # Otherwise LiteLLM would download each image, to learn its size.
-        return int(litellm.token_counter(model, messages=messages, tools=tools, use_default_image_token_count=True))
+        tokens = litellm.token_counter(model, messages=messages, tools=tools, use_default_image_token_count=True)
+        if schema:
+            tokens += litellm.token_counter(model, text=json.dumps(schema, ensure_ascii=False))
+        return int(tokens)
     except Exception as error:  # The tokenizer has no error type of its own.
-        raise HTTPException(400, "'messages' or 'tools' is not valid.") from error
+        raise HTTPException(400, "'messages', 'tools' or 'functions' is not valid.") from error
 
 
 def limit_answer(request: dict[str, Any]) -> int:
@@ -163,11 +197,13 @@ def limit_answer(request: dict[str, Any]) -> int:
 
 
 def text_of(chunk: Any) -> str:
-    """What the model has written in a chunk: text, reasoning, and the arguments of tools."""
+    """What the model has written in a chunk: text, reasoning, a refusal, and the arguments of tools and functions."""
     parts = []
     for choice in chunk.choices:
-        parts += [choice.delta.content, getattr(choice.delta, "reasoning_content", None)]
-        parts += [call.function.arguments for call in choice.delta.tool_calls or []]
+        delta = choice.delta
+        parts += [getattr(delta, name, None) for name in ("content", "reasoning_content", "refusal")]
+        functions = [delta.function_call, *(call.function for call in delta.tool_calls or [])]
+        parts += [function.arguments for function in functions if function]
     return "".join(part for part in parts if part)
 
 
