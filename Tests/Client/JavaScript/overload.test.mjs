@@ -10,7 +10,6 @@ const failFast = true;
 const overloaded = { ...problem(503, "overloaded"), headers: { "Retry-After": "1" } };
 const undone = { body: { outcome: "undone" } };
 const many = (count, make) => Array.from({ length: count }, (_, i) => make(i));
-const sizeOf = (batch) => Buffer.byteLength(JSON.stringify(batch.body));
 
 /** Three nodes that all answer as `cluster.answer` says. `cluster.calls` has their calls, each with its time. */
 async function setUp(t, answer, settings) {
@@ -24,17 +23,6 @@ async function setUp(t, answer, settings) {
   for (let i = 0; i < 3; i++) nodes.push(await mockNode(t, respond));
   const addresses = nodes.map((node) => node.address);
   return { cluster, nodes, client: new Client(addresses, settings) };
-}
-
-/** Refuses each batch of over 4 KiB, and returns a list of them. */
-function readOnlySmallBatches(node) {
-  const unread = [];
-  node.batches.push = (batch) => {
-    if (sizeOf(batch) <= 4_096) return Array.prototype.push.call(node.batches, batch);
-    node.batchAnswers.push(overloaded);
-    return unread.push(batch);
-  };
-  return unread;
 }
 
 test("pauses grow and differ, and no node is checked", async (t) => {
@@ -143,48 +131,66 @@ test("calls that back off leave their places to other rules, and all pass after 
   assert.ok((await Promise.all(flood)).every((decision) => decision.allowed));
 });
 
-test("a refused batch loses no call, and those that nodes always take go again without acquires", async (t) => {
-  inVirtualTime(t);
-  const bodies = {
-    "POST /v1/reserve": { id: "f1" },
-    "POST /v1/reserve/f1/commit": { committed: 1, returned: 4 },
-    "POST /v1/charge": { charged: 1 },
-  };
-  const node = await mockNode(t, ({ line }) => allowed(bodies[line]));
-  const [client, unread] = [new Client(node.address), readOnlySmallBatches(node)];
-  const reservation = await client.reserve("flood", "ann", 5);
-  const quiet = many(2, () => client.acquire("quiet", "bob", { failFast }));
-  const bills = [reservation.commit(1), ...many(40, () => client.charge("flood", "€".repeat(40), 1))];
-  const flood = Promise.allSettled(many(100, () => client.acquire("flood", "ann", { failFast })));
-  await Promise.all([...quiet, ...bills]);
-  for (const { reason } of await flood) assert.ok(!reason || reason instanceof ClusterOverloaded);
-  const count = (line) => node.calls.filter((call) => call.line === line).length;
-  assert.deepEqual(["POST /v1/charge", "POST /v1/reserve/f1/commit", "POST /v1/undo"].map(count), [40, 1, 0]);
-  assert.equal(unread.flatMap(({ body }) => body.calls).filter((call) => call.do === "charge").length, 40);
-  for (const { body } of node.batches) assert.equal(new Set(body.calls.map((call) => call.do === "acquire")).size, 1);
+test("slow calls of an overloaded rule hold up no other rule", async (t) => {
+  const { cluster, client } = await setUp(t, inTurn(overloaded, allowed()), { maxInFlight: 6 });
+  await client.acquire("flood", "ann");
+  cluster.answer = ({ body }) => (body.rule === "flood" ? sleep(800, allowed()) : allowed());
+  const began = performance.now();
+  const flood = many(6, () => client.acquire("flood", "ann", { failFast, timeoutMs: 2_000 }));
+  assert.ok((await client.acquire("other", "ann")).allowed);
+  assert.equal(performance.now(), began);
+  await Promise.all(flood);
+  assert.deepEqual([cluster.calls.length, cluster.undos], [9, []]);
 });
 
-test("undos and released ids go in small requests if a node reads no others", async (t) => {
+test("a refused batch is blamed on its first rule, and the other calls go again apart", async (t) => {
+  inVirtualTime(t);
+  t.mock.method(Math, "random", () => 0);
+  const node = await mockNode(t, () => allowed({ charged: 1 }));
+  const client = new Client(node.address);
+  node.batchAnswers.push(overloaded);
+  const began = performance.now();
+  const calls = many(2, () => [
+    ...["flood", "quiet", "calm"].map((rule) => client.acquire(rule, "ann", { failFast })),
+    client.charge("flood", "ann", 1),
+  ]);
+  const waits = await Promise.all(calls.flat().map((call) => call.then(() => performance.now() - began)));
+  assert.deepEqual(waits, many(2, () => [100, 25, 25, 25]).flat());
+  assert.equal(node.calls.length, 8);
+  for (const { body } of node.batches.slice(1)) assert.equal(new Set(body.calls.map((c) => c.do + c.rule)).size, 1);
+});
+
+test("the undos of refused batches go again", async (t) => {
   inVirtualTime(t);
   const node = await mockNode(t, ({ line }) => (line === "POST /v1/undo" ? undone : silence));
   const client = new Client(node.address);
   const aborter = new AbortController();
-  const lost = Promise.allSettled(
-    many(40, (i) => client.acquire("api", String(i).repeat(400), { signal: aborter.signal })),
-  );
+  const lost = Promise.allSettled(many(20, (i) => client.acquire("api", String(i), { signal: aborter.signal })));
   await sleep(10);
-  const unread = readOnlySmallBatches(node);
+  node.batchAnswers.push(overloaded, overloaded, overloaded);
   aborter.abort();
   await lost;
-  assert.equal(await client.close(), 0);
-  assert.ok(unread.length > 0);
-  assert.equal(node.calls.filter((call) => call.line === "POST /v1/undo").length, 40);
+  assert.deepEqual([await client.close(), node.batchAnswers], [0, []]);
+  assert.equal(node.calls.filter((call) => call.line === "POST /v1/undo").length, 20);
+});
 
+test("the ids of slow answers are released after a minute, or after five seconds if they are many", async (t) => {
+  inVirtualTime(t);
+  const node = await mockNode(t, () => sleep(300, allowed({ id: "f1", remembered: true, returned: 5 })));
+  await (await new Client(node.address).reserve("api", "ann", 5)).cancel();
   const read = [];
-  const releases = new Releases(async (ids) => ids.length * 64 < 4_096 && read.push(...ids) > 0);
-  for (const id of many(200, String)) releases.add(id);
-  await releases.flush();
-  assert.deepEqual(read, many(200, String));
+  const releases = new Releases(async (ids) => read.push(...ids) > 0);
+  for (const id of many(300, String)) releases.add(id, true);
+  const counts = [];
+  // Released ids wait five more seconds for a batch.
+  for (const ms of [9_500, 1_000, 53_000, 3_000])
+    counts.push(await sleep(ms).then(() => [node.released.length, read.length]));
+  assert.deepEqual(counts, [
+    [0, 0],
+    [0, 44],
+    [0, 44],
+    [2, 300],
+  ]);
 });
 
 test("the released ids of a refused batch are sent again", async (t) => {

@@ -35,7 +35,7 @@ test("an id is released once the application has dropped its decision and its un
   assert.deepEqual(await released(), ["dropped", "insisted", "kept", "undo"]);
 });
 
-test("an id stays after a doubt, a slow answer or an undo, and a guard's needs no release", async (t) => {
+test("an id stays after a doubt or an undo, at first after a slow answer, and a guard's needs no release", async (t) => {
   const { client, node, clock, released } = await setUp(t);
   const after = (ms) => () => {
     clock.now += ms;

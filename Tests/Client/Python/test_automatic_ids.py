@@ -108,12 +108,32 @@ def test_only_a_remembered_first_attempt_is_released(connect, mock, answers):
     assert released(limiter, mock) == []
 
 
-def test_a_slow_answer_is_not_released(connect, mock, monkeypatch):
+def test_a_slow_answer_is_not_released_at_once(connect, mock, monkeypatch):
     monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 0.05)
     mock.answers = [lambda _: time.sleep(0.05) or REMEMBERED]
     limiter = connect(mock.addresses)
     limiter.acquire("api", "ann")
     assert released(limiter, mock) == []
+
+
+def test_the_ids_of_slow_answers_are_released_later(make_client, mock, monkeypatch):
+    monkeypatch.setattr(_exchange, "PROMPT_SECONDS", 0)
+    monkeypatch.setattr(_releaser, "LOOK_SECONDS", 0.02)
+    monkeypatch.setattr(_released, "LATE_SECONDS", 0.1)
+    mock.answers = [REMEMBERED, HELD, SETTLED]
+    limiter = make_client("blocking", mock.addresses)
+    limiter.acquire("api", "ann")
+    limiter.reserve("api", "ann", 5).commit(1)
+    eventually(lambda: sorted(mock.released) == sorted(ids(mock.requests)))
+
+
+def test_late_ids_wait_for_a_minute_or_for_five_seconds_if_they_are_many():
+    waiting, counts = _released.Released(), []
+    waiting.late.extend((0, str(number)) for number in range(300))
+    for seconds in (4.9, 5, 59.9, 60):
+        waiting.ripen(seconds)
+        counts.append(len(waiting.ids))
+    assert counts == [0, 44, 44, 300]
 
 
 @pytest.mark.parametrize(

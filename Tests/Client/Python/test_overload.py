@@ -1,9 +1,8 @@
 """A client does not feed an overload, undoes nothing for it, and never takes it for an outage."""
 
 import asyncio
-import json
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
 from test_visitors import web  # noqa: F401
@@ -15,18 +14,20 @@ from millrace_client import (
     Unavailable,
     _backlog,
     _cluster,
+    _joining,
     _overload,
-    _places,
 )
-from millrace_client._exchange import Call
+from millrace_client._exchange import Call, Node
+from millrace_client._http import Endpoint
+from millrace_client._joining import Joiner
+from millrace_client._released import Released
+from millrace_client._steps import Attempt
 from mock_nodes import (
     ALLOWED,
     CHARGED,
     DROP,
     PATIENT,
     REMEMBERED,
-    RESERVED,
-    SETTLED,
     UNDECIDED,
     UNDONE,
     eventually,
@@ -71,8 +72,8 @@ def overload(skip_time):
     return lambda _: skip_time(PATIENT["timeout"]) or OVERLOADED
 
 
-def size_of(batch):
-    return int(batch.headers["Content-Length"])
+def subjects_of(batch):
+    return {call["rule"] if call["do"] == "acquire" else None for call in batch.body.get("calls", [])}
 
 
 def test_pauses_grow_and_differ_and_the_node_keeps_its_connection_and_its_health(connect, mock, pauses):
@@ -153,8 +154,8 @@ def test_calls_that_back_off_are_bounded_and_leave_their_places_to_other_rules(c
     def answer(request):
         return OVERLOADED if request.body["rule"] == "api" and not is_over.is_set() else ALLOWED
 
-    monkeypatch.setattr(_places, "BACK_OFF_PLACES", 2)
-    is_over, mock.answers, limiter = threading.Event(), [answer], connect(mock.addresses, max_in_flight=1)
+    monkeypatch.setattr(_overload, "MEMORY_SECONDS", 3600)
+    is_over, mock.answers, limiter = threading.Event(), [answer], connect(mock.addresses, max_in_flight=2)
     with ThreadPoolExecutor(5) as threads:
         flood = [threads.submit(limiter.acquire, "api", key) for key in "abcde"]
         eventually(lambda: len(mock.requests) >= 9)
@@ -183,52 +184,76 @@ def test_the_throttle_offers_twice_what_is_decided_and_lets_go_after_the_overloa
     assert [round_trip(number, 10_000) for number in range(80, 92)][-1] == 20 * times
 
 
-def test_a_refused_batch_loses_no_call_and_no_released_id(mock, pauses):
-    def answer(request, usual=mock._answer):
-        if request.path == "/v1/batch" and size_of(request) > 4096:
+@pytest.mark.usefixtures("no_credits")
+def test_a_refused_batch_is_blamed_on_its_first_rule_and_loses_no_other_call_and_no_released_id(mock):
+    async def main():
+        async with AsyncClient(mock.addresses[0], **PATIENT) as limiter:
+            limiter._calls._cluster.released.ids.extend(["one", "two"])
+            calls = [limiter.acquire(rule, "ann", fail_fast=True) for rule in 2 * ["flood", "quiet", "calm"]]
+            charges = [limiter.charge("flood", "ann", 1) for _ in range(4)]
+            return await asyncio.gather(*calls, *charges, return_exceptions=True)
+
+    def refuse_mixed(request, usual=mock._answer):
+        if request.path == "/v1/batch" and "flood" in subjects_of(request):
             unread.append(request)
             return OVERLOADED
         return usual(request)
 
-    def verdict(request):
-        return {"reserve": RESERVED, "commit": SETTLED, "charge": CHARGED}.get(request.path.split("/")[-1], REMEMBERED)
-
-    async def main():
-        async with AsyncClient(mock.addresses[0], **PATIENT) as limiter:
-            reservation = await limiter.reserve("flood", "ann", 5)
-            ids.extend(f"{number:032}" for number in range(300))
-            limiter._calls._cluster.released.ids.extend(ids)
-            flood = [limiter.acquire("flood", "ann", fail_fast=True) for _ in range(100)]
-            charges = [limiter.charge("flood", "ü" * 40, 1) for _ in range(40)]
-            quiet = [limiter.acquire("quiet", "bob", fail_fast=True) for _ in range(2)]
-            calls = [*quiet, reservation.commit(1), *charges, *flood]
-            return await asyncio.gather(*calls, return_exceptions=True)
-
-    unread, ids, mock._answer, mock.answers = [], [], answer, [verdict]
-    results = asyncio.run(main())
-    assert not any(isinstance(result, Exception) for result in results[:43])
-    assert {type(result) for result in results if isinstance(result, Exception)} <= {ClusterOverloaded}
-    assert (mock.paths.count("/v1/charge"), mock.paths.count("/v1/reserve/abc/commit"), mock.undos) == (40, 1, [])
-    assert "release" in unread[0].body
-    assert sorted(id for id in mock.released if id in ids) == ids
-    assert json.dumps([batch.body for batch in unread]).count('"charge"') == 40
-    kinds = [{call["do"] == "acquire" for call in batch.body.get("calls", [])} for batch in mock.batches]
-    assert {True, False} not in kinds
+    unread, mock._answer = [], refuse_mixed
+    mock.answers = [lambda request: CHARGED if request.path == "/v1/charge" else ALLOWED]
+    failures = [isinstance(result, ClusterOverloaded) for result in asyncio.run(main())]
+    assert failures == [*2 * [True, False, False], *4 * [False]]
+    assert (len(mock.requests), mock.undos) == (8, [])
+    assert unread[0].body["release"] == mock.released == ["one", "two"]
 
 
-def test_undos_of_a_refused_batch_go_again_in_small_requests(connect, mock, monkeypatch):
+def test_after_a_refused_batch_only_calls_of_one_rule_or_of_none_share_a_request():
+    node, joiner = Node(Endpoint("a:1", "http")), Joiner(share=100, requests=10)
+    for verb, rule, goes_apart in 2 * [
+        ("acquire", "a", True),
+        ("acquire", "b", True),
+        ("charge", "a", True),
+        ("undo", "b", True),
+        ("acquire", "a", False),
+        ("charge", "b", False),
+    ]:
+        call = Call("POST", f"/v1/{verb}", (), {"rule": rule}, goes_apart=goes_apart)
+        joiner.add(Attempt(call, [node], "", 0, 300, 8, "{}", Released()), Future())
+    subjects = [[attempt.call.subject() for attempt in batch.attempts] for batch, _ in iter(joiner.take, None)]
+    assert subjects == [["a", "a"], ["b", "b"], 4 * [None], 2 * ["a", None]]
+
+
+def test_slow_calls_of_an_overloaded_rule_hold_up_no_other_rule(connect, mock, monkeypatch):
+    def answer(request):
+        return (request.body["rule"] != "api" or go_on.wait(60)) and ALLOWED
+
+    monkeypatch.setattr(_overload, "MEMORY_SECONDS", 3600)
+    monkeypatch.setattr(_joining, "longest_wait", lambda _: 600)
+    go_on, mock.answers, limiter = threading.Event(), [OVERLOADED, answer], connect(mock.addresses, max_in_flight=2)
+    with ThreadPoolExecutor(2) as threads:
+        for count in (2, 3):
+            threads.submit(limiter.acquire, "api", "ann")
+            eventually(lambda count=count: len(mock.requests) == count)
+        assert limiter.acquire("other", "ann", timeout=20)
+        assert len(mock.requests) == 4
+        go_on.set()
+
+
+def test_undos_and_releases_of_refused_batches_go_again(connect, mock, monkeypatch):
     monkeypatch.setattr(_backlog, "MAXIMUM_THREADS", 1)
     monkeypatch.setattr(_backlog, "TURN_SECONDS", 900)
     go_on, limiter = threading.Event(), connect(mock.addresses)
     mock.answers, mock.undo_answers = [REMEMBERED], [lambda _: go_on.wait() and UNDONE]
-    mock.batch_answers = [OVERLOADED]
-    for number in range(12):
-        limiter.acquire("paid", f"{number:0400}")._undo_later()
+    mock.batch_answers = 2 * [OVERLOADED]
+    for key in "abcd":
+        limiter.acquire("paid", key)._undo_later()
         eventually(lambda: mock.undos)
     go_on.set()
     limiter.close()
-    assert [size_of(batch) > 4096 for batch in mock.batches] == [True, False, False]
-    assert sorted(int(undo.body["key"]) for undo in mock.undos) == list(range(12))
+    assert sorted(undo.body["key"] for undo in mock.undos) == [*"abcd"]
+    mock.batch_answers = [OVERLOADED]
+    limiter.acquire("paid", "e")
+    eventually(lambda: limiter.close() or mock.released == 2 * [mock.requests[-1].automatic_id])
 
 
 @pytest.mark.usefixtures("patient_attempts")

@@ -1,6 +1,6 @@
 // The form of `POST /v1/batch`.
 /** @import { Invocation, Reply } from "./requests.js" */
-import { flooding, subjectOf } from "./overload.js";
+import { subjectOf } from "./overload.js";
 import { isFull, isOverload, problemIn } from "./verdicts.js";
 
 const VERBS = new Map(["acquire", "reserve", "charge", "undo"].map((verb) => [`/v1/${verb}`, `{"do":"${verb}"`]));
@@ -35,8 +35,9 @@ export const batchOf = (entries, released) =>
  */
 export function repliesIn(status, body, calls) {
   if (isOverload(body)) {
-    const [blamed, headers] = [flooding(calls), new Fields()];
-    return calls.map((call) => ({ status, headers, body, isCollateral: !blamed.has(subjectOf(call)) }));
+    // A node judges a batch by its first call.
+    const [subjects, headers] = [calls.map(subjectOf), new Fields()];
+    return subjects.map((subject) => ({ status, headers, body, isCollateral: !subject || subject !== subjects[0] }));
   }
   const [{ answers, detail }, count] = [body, calls.length];
   if (status === 200 && Array.isArray(answers) && answers.length === count && answers.every(hasStatus)) {

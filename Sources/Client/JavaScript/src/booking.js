@@ -267,7 +267,7 @@ export class Booking {
     this.#receipt.ticket?.release();
     if (answer.isOnlyCopy && this.#endings === 1) {
       this.#released = answer;
-      this.#cluster.releases.add(id);
+      this.#cluster.releases.add(id, answer.mayHideCopy);
     }
     return answer;
   }

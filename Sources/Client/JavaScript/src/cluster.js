@@ -68,8 +68,9 @@ const PROMPT_MS = 250;
  * @property {Node} node
  * @property {Instant} sentAt When the attempt began that got this answer.
  * @property {boolean} isPrompt It came before a proxy would have repeated the request.
- * @property {boolean} isOnlyCopy It is the prompt answer to the first attempt, so no other copy of the call can arrive.
- * @property {boolean} [isCollateral] The node has refused the whole batch for overload, and other calls are to blame.
+ * @property {boolean} isOnlyCopy The client knows of no other copy of the call that could count.
+ * @property {boolean} mayHideCopy This answer or an earlier one was not prompt.
+ * @property {boolean} [isCollateral] The node has refused the whole batch for overload, and another rule is to blame.
  *
  * @typedef {{ steady: number, wall: number }} Instant
  */
@@ -86,6 +87,8 @@ export class Cluster {
   #nodes;
   #transport;
   #joiner;
+  /** The slow requests of overloaded rules must hold up no others. */
+  #overloadJoiner;
   #places;
   #joinedPlaces;
   /** The places that one node may hold. Otherwise a leader that has just stalled would get them all. */
@@ -96,7 +99,7 @@ export class Cluster {
    */
   #delaying = new Map();
   #outage = new Outage({ look: (permit) => this.#look(permit), readiness: (node) => this.#readiness(node?.url) });
-  #throttle = new Throttle();
+  #throttle;
   #timeoutMs;
   #attemptTimeoutMs;
   /** Processes that make only one call do not all ask the same node. */
@@ -117,7 +120,10 @@ export class Cluster {
     this.#transport = new Transport(token, ca);
     this.#nodes = new Nodes(addresses, ca !== undefined, (url) => this.#health(url));
     this.#share = Math.ceil(places / this.#nodes.count);
-    this.#joiner = new Joiner(this.#transport, this.#nodes, this.releases, maxInFlight ?? JOINED_PLACES);
+    const joined = maxInFlight ?? JOINED_PLACES;
+    this.#joiner = new Joiner(this.#transport, this.#nodes, this.releases, joined);
+    this.#overloadJoiner = new Joiner(this.#transport, this.#nodes, this.releases, joined);
+    this.#throttle = new Throttle(joined);
   }
 
   /**
@@ -139,13 +145,15 @@ export class Cluster {
   }
 
   /**
-   * Repeats a call with growing pauses. In these it has no place among the calls in flight, which others need.
+   * Repeats a call with growing pauses. It keeps a place of its rule's, so only so many calls must be woken.
    * @type {(call: Invocation, timeoutMs: number, shed: Shed) => Promise<Answer>}
    */
   async #backOff(call, timeoutMs, { began, wasSent }) {
-    const strain = call.failFast ? undefined : this.#throttle.strainOf(call);
-    let isRested = false;
+    const strain = this.#throttle.strainOf(call);
+    call.hasMetOverload = true;
+    if (strain) call.backsOff = call.goesApart = true;
     if (strain && !strain.places.takeIfFree()) {
+      if (call.failFast) throw overloaded(call);
       const isPatient = this.#isPatient(call);
       const waitsAgain = () =>
         isPatient &&
@@ -154,10 +162,9 @@ export class Cluster {
       const leftMs = Math.max(FIRST_PAUSE_MS, this.#lastStart(call, timeoutMs, began) - performance.now());
       if (!(await strain.places.wait(call.lane === "first", leftMs, waitsAgain, call.signal))) throw overloaded(call);
       if (isPatient) began = performance.now();
-      isRested = !wasSent;
     }
     try {
-      for (let ms = FIRST_BACK_OFF_MS; wasSent || !call.failFast; ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
+      for (let [ms, isRested] = [FIRST_BACK_OFF_MS, !wasSent]; isRested || wasSent || !call.failFast; ) {
         const pauseMs = isRested ? 0 : jittered(ms);
         if (performance.now() + pauseMs > this.#lastStart(call, timeoutMs, began)) break;
         if (!isRested) await pause(pauseMs, call.signal, call.background);
@@ -165,6 +172,7 @@ export class Cluster {
           return await this.#route(call, timeoutMs, began);
         } catch (error) {
           if (!(error instanceof Shed)) throw error;
+          if (!isRested) ms = Math.min(2 * ms, LONGEST_PAUSE_MS);
           [wasSent, isRested] = [error.wasSent, false];
         }
       }
@@ -176,10 +184,18 @@ export class Cluster {
 
   /**
    * A later attempt would be cut short. Its node would seem silent, and the call would need an undo.
-   * @type {(call: Call, timeoutMs: number, began: number) => number}
+   * @type {(call: Invocation, timeoutMs: number, began: number) => number}
    */
   #lastStart(call, timeoutMs, began) {
-    return began + Math.min(call.waitMs ?? 0, HOUR_MS) + timeoutMs - Math.min(this.#attemptTimeoutMs, timeoutMs / 3);
+    return began + Math.min(call.waitMs ?? 0, HOUR_MS) + timeoutMs - this.#attemptMs(call, timeoutMs);
+  }
+
+  /**
+   * A silent node must leave time for the others, but an overloaded one is only slow.
+   * @type {(call: Invocation, timeoutMs: number) => number}
+   */
+  #attemptMs({ large, backsOff }, timeoutMs) {
+    return Math.min(large ? HOUR_MS : this.#attemptTimeoutMs, timeoutMs / (backsOff ? 2 : 3));
   }
 
   /** @type {(call: Invocation) => boolean} */
@@ -200,12 +216,13 @@ export class Cluster {
     let answer;
     const entry = this.#isDelayed(call) ? undefined : entryOf(call);
     if (entry !== undefined) {
-      if (!this.#joinedPlaces.takeIfFree()) await this.#awaitPlace(this.#joinedPlaces, call, timeoutMs, since);
+      const places = call.backsOff ? undefined : this.#joinedPlaces;
+      if (places && !places.takeIfFree()) await this.#awaitPlace(places, call, timeoutMs, since);
       try {
         // The call keeps its place through its repeats, so that they add no load.
         answer = await this.#repeat(call, timeoutMs, since, entry);
       } finally {
-        this.#joinedPlaces.giveBack();
+        places?.giveBack();
       }
       if (answer?.problem === "needs-wait") answer = this.#noteDelay(call, answer, timeoutMs);
     }
@@ -245,8 +262,8 @@ export class Cluster {
     const outcome = (await this.#attempt({ ...attempt }, entryOf(call))) ?? (await this.#attempt(attempt));
     if (typeof outcome !== "object") throw new Unavailable(String(outcome));
     if (outcome.problem !== "overloaded") return unlessFull(outcome, call);
-    if (call.goesSmall || !outcome.isCollateral) throw overloaded(call);
-    call.goesSmall = true;
+    if (call.goesApart || !outcome.isCollateral) throw overloaded(call);
+    call.goesApart = true;
     return this.#askOnce(call);
   }
 
@@ -285,14 +302,10 @@ export class Cluster {
     const { verdicts } = this.#outage;
     let now = performance.now();
     const began = since ?? now;
-    if (!this.#throttle.admits(call, now)) {
-      call.hasMetOverload = true;
-      throw new Shed(began, false);
-    }
+    if (!this.#throttle.admits(call, now)) throw new Shed(began, false);
     const waitEnd = began + Math.min(call.waitMs ?? 0, HOUR_MS);
     const deadline = waitEnd + timeoutMs;
-    // A silent node must leave time for the others.
-    const attemptTimeoutMs = Math.min(call.large ? HOUR_MS : this.#attemptTimeoutMs, timeoutMs / 3);
+    const attemptTimeoutMs = this.#attemptMs(call, timeoutMs);
     const turn = this.#turn++;
     /** @type {Record<string, string>} */
     const failures = {};
@@ -311,11 +324,11 @@ export class Cluster {
       };
       const outcome = await this.#attempt(attempt, entry);
       if (typeof outcome === "object" && outcome.problem === "overloaded") {
-        if (call.goesSmall || !outcome.isCollateral) {
+        if (call.goesApart || !outcome.isCollateral) {
           this.#throttle.noteRefusal(call, performance.now());
           throw new Shed(began, true);
         }
-        call.goesSmall = true;
+        call.goesApart = true;
         failures[outcome.node.url.host] = "it is overloaded";
         await pause(jittered(FIRST_PAUSE_MS), signal, call.background);
         continue;
@@ -350,7 +363,8 @@ export class Cluster {
     receipt.unanswered++;
     call.attempts = (call.attempts ?? 0) + 1;
     try {
-      const reply = await (entry === undefined ? this.#sendAlone(attempt) : this.#joiner.join(attempt, entry));
+      const joiner = call.backsOff ? this.#overloadJoiner : this.#joiner;
+      const reply = await (entry === undefined ? this.#sendAlone(attempt) : joiner.join(attempt, entry));
       const { node, sentAt } = attempt;
       if (!reply || !node || !sentAt) {
         receipt.unanswered--;
@@ -358,13 +372,15 @@ export class Cluster {
       }
       const { status, headers, body } = reply;
       const isPrompt = performance.now() - sentAt.steady < PROMPT_MS;
+      call.hadSlowAnswer ||= !isPrompt;
+      const mayHideCopy = call.hadSlowAnswer;
       if (status !== 200 && isOverload(body)) {
         receipt.unanswered--;
         call.hasMetOverload = true;
-        if (isPrompt) call.attempts--;
+        call.attempts--;
         this.#nodes.note(node, Health.ready);
         this.#outage.noteOverload();
-        return { ...reply, problem: "overloaded", node, sentAt, isPrompt, isOnlyCopy: false };
+        return { ...reply, problem: "overloaded", node, sentAt, isPrompt, isOnlyCopy: false, mayHideCopy };
       }
       if (!hasVerdict(call, status, body)) {
         this.#nodes.note(node, Health.notReady);
@@ -373,8 +389,18 @@ export class Cluster {
       receipt.unanswered--;
       if (!call.mayBeIgnored) this.#nodes.note(node, Health.ready);
       if (reply.isFromLeader !== undefined) this.#nodes.noteLeader(node, reply.isFromLeader);
-      const isOnlyCopy = isPrompt && call.attempts === 1;
-      const answer = { status, headers, body, problem: problemIn(body), node, sentAt, isPrompt, isOnlyCopy };
+      const isOnlyCopy = call.attempts === 1;
+      const answer = {
+        status,
+        headers,
+        body,
+        problem: problemIn(body),
+        node,
+        sentAt,
+        isPrompt,
+        isOnlyCopy,
+        mayHideCopy,
+      };
       this.#outage.noteAnswer(call, answer);
       this.#throttle.noteVerdict(call);
       return answer;

@@ -2,7 +2,7 @@
 import { InvalidCall } from "./errors.js";
 import { isOverload, parseObject } from "./verdicts.js";
 
-/** A node closes idle connections after 75 s. The client closes them first, so that no request meets that. */
+/** By default, a node closes idle connections after 620 s. The client does so first, so that no request meets that. */
 const IDLE_MS = 60_000;
 /** For how long an address that has failed comes after the others of its name. */
 const AVOIDED_MS = 600_000;

@@ -4,7 +4,6 @@
 /** @import { Transport } from "./transport.js" */
 import { batchOf, isFailure, repliesIn } from "./batch.js";
 import { nodeModule } from "./connections.js";
-import { utf8 } from "./encoding.js";
 import { subjectOf } from "./overload.js";
 import { instant, isFromProxy, requestTo, sendAlone } from "./requests.js";
 import { afterAttentiveMs, onAbort } from "./signals.js";
@@ -13,8 +12,6 @@ import { isOverload, parseObject } from "./verdicts.js";
 const MAXIMUM_CALLS = 1_024;
 /** Nodes take 1 MiB, and so does nginx by default. A character has up to three bytes. */
 const MAXIMUM_CHARACTERS = 340_000;
-/** Even an overloaded node reads a request of up to 4 KiB. */
-const SMALL_BYTES = 3_500;
 const MAXIMUM_REQUESTS = 2;
 /** An older request leaves its turn to the next one, since its node may hang. */
 const OVERDUE_MS = 100;
@@ -152,8 +149,8 @@ export class Joiner {
       const { call } = waiter.attempt;
       const first = taken[0]?.attempt.call;
       if (first && ((call.node ? call.node !== node : !isOpenToAll) || !mayShare(first, call))) continue;
-      size += (call.goesSmall ? utf8(waiter.entry) : waiter.entry).length + 1;
-      if (taken.length === room || (first && size > (call.goesSmall ? SMALL_BYTES : MAXIMUM_CHARACTERS))) break;
+      size += waiter.entry.length + 1;
+      if (taken.length === room || (first && size > MAXIMUM_CHARACTERS)) break;
       this.#waiting.delete(waiter);
       taken.push(waiter);
     }
@@ -210,7 +207,7 @@ export class Joiner {
     const read = (status, text) => (replies ??= repliesIn(status, parseObject(text), calls));
     const entries = waiters.map((waiter) => waiter.entry);
     const room = entries.reduce((left, entry) => left - entry.length - 1, MAXIMUM_CHARACTERS);
-    const released = calls[0]?.goesSmall ? [] : this.#releases.take(room);
+    const released = this.#releases.take(room);
     const request = requestTo(node, "POST", "/v1/batch", batchOf(entries, released));
     request.hasFailed = (status, text) => read(status, text).some(isFailure);
     try {
@@ -224,11 +221,6 @@ export class Joiner {
   }
 }
 
-/**
- * In small requests, the calls that nodes always take stay apart from those that they may refuse.
- * @type {(first: Invocation, call: Invocation) => boolean}
- */
-function mayShare(first, call) {
-  if (!first.goesSmall || !call.goesSmall) return !first.goesSmall && !call.goesSmall;
-  return (subjectOf(first) === undefined) === (subjectOf(call) === undefined);
-}
+/** @type {(first: Invocation, call: Invocation) => boolean} */
+const mayShare = (first, call) =>
+  first.goesApart === call.goesApart && (!call.goesApart || subjectOf(first) === subjectOf(call));

@@ -1,4 +1,5 @@
 /** @import { Call } from "./cluster.js" */
+/** @import { Invocation } from "./requests.js" */
 import { Places } from "./places.js";
 
 /** A rule counts as overloaded for this long after a node has last said so. */
@@ -7,15 +8,13 @@ const MEMORY_MS = 500;
 const [FIRST_CREDITS, CREDITS_OF_A_VERDICT, MAXIMUM_CREDITS] = [16, 2, 1_024];
 /** So often, a call is sent without a credit. */
 export const TRIAL_MS = 100;
-/** So many calls of a rule back off at a time. Without a bound, waking them could take all the CPU. */
-const BACK_OFF_PLACES = 1_024;
 const MAXIMUM_SUBJECTS = 4_096;
 
 /** A call must back off. This never reaches the application. */
 export class Shed {
   /**
    * @param {number} began When the call's timeout began.
-   * @param {boolean} wasSent Otherwise the throttle has held it back.
+   * @param {boolean} wasSent Otherwise its rule is known to be overloaded.
    */
   constructor(began, wasSent) {
     this.began = began;
@@ -29,7 +28,7 @@ export class Shed {
  * @property {number} triedAt
  * @property {number} decidedAt
  * @property {number} credits
- * @property {Places} places For its calls that back off.
+ * @property {Places} places Its calls use these, and leave the client's to other rules.
  */
 
 /**
@@ -42,16 +41,26 @@ export class Shed {
 export class Throttle {
   /** @type {Map<string | undefined, Strain>} */
   #strains = new Map();
+  #placesOfARule;
+
+  /** @param {number} placesOfARule */
+  constructor(placesOfARule) {
+    this.#placesOfARule = placesOfARule;
+  }
 
   /** @type {(call: Call) => Strain | undefined} */
   strainOf(call) {
     return this.#strains.size > 0 ? this.#strains.get(subjectOf(call)) : undefined;
   }
 
-  /** @type {(call: Call, now: number) => boolean} */
+  /**
+   * A call of an overloaded rule first needs one of that rule's places, and then a credit.
+   * @type {(call: Invocation, now: number) => boolean}
+   */
   admits(call, now) {
     const strain = this.strainOf(call);
     if (!strain || now >= strain.refusedAt + MEMORY_MS) return true;
+    if (!call.backsOff) return false;
     if (strain.credits > 0) strain.credits--;
     else if (now < strain.triedAt + TRIAL_MS) return false;
     strain.triedAt = now;
@@ -69,7 +78,7 @@ export class Throttle {
       return;
     }
     if (this.#strains.size >= MAXIMUM_SUBJECTS) this.#strains.clear();
-    const places = new Places(BACK_OFF_PLACES);
+    const places = new Places(this.#placesOfARule);
     this.#strains.set(subject, { refusedAt: now, triedAt: now, decidedAt: -Infinity, credits: FIRST_CREDITS, places });
   }
 
@@ -88,15 +97,3 @@ export class Throttle {
  */
 export const subjectOf = ({ permits, path, body }) =>
   path === "/v1/slots" ? Reflect.get(body ?? {}, "rule") : permits?.map((permit) => permit.rule).join();
-
-/**
- * The rules that have at least an equal share of a batch. A node that has not read the batch cannot name them.
- * @type {(calls: Call[]) => Set<string | undefined>}
- */
-export function flooding(calls) {
-  const subjects = calls.map(subjectOf).filter((subject) => subject !== undefined);
-  /** @type {Map<string, number>} */
-  const counts = new Map();
-  for (const subject of subjects) counts.set(subject, (counts.get(subject) ?? 0) + 1);
-  return new Set([...counts].filter(([, count]) => count * counts.size >= subjects.length).map(([subject]) => subject));
-}

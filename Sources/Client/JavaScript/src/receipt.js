@@ -55,9 +55,9 @@ export class Receipt {
    * Takes the answer that has admitted the call.
    * @param {Answer} answer
    */
-  admit({ body, isOnlyCopy }) {
+  admit({ body, isOnlyCopy, mayHideCopy }) {
     if (!body.remembered || !isOnlyCopy || this.automaticId === undefined) return;
-    this.ticket = new Ticket(this.#cluster.releases, this.automaticId);
+    this.ticket = new Ticket(this.#cluster.releases, this.automaticId, mayHideCopy);
   }
 
   /**

@@ -8,8 +8,12 @@ const [RIDING, ALONE] = [2_048, 8_192];
 const [WAIT_MS, CROWDED_WAIT_MS] = [5_000, 50];
 /** The most bytes that an id takes in a request. */
 const ID_BYTES = 64;
-/** So many ids make a request that even an overloaded node reads. */
-const FEW = 54;
+/**
+ * How long the id of a slow answer waits: a proxy may have sent a copy of its call, which must still meet it. If many
+ * wait, slowness is the rule and hardly hides a copy, and they would fill the nodes' table of ids.
+ */
+const [LATE_MS, CROWDED_LATE_MS, MANY_LATE] = [60_000, 5_000, 256];
+const LOOK_MS = 1_000;
 
 /**
  * The automatic ids that the cluster may forget. A release that a node may have read is never repeated, since a lost
@@ -18,6 +22,8 @@ const FEW = 54;
 export class Releases {
   /** @type {string[]} */
   #waiting = [];
+  /** @type {{ id: string, at: number }[]} */
+  #late = [];
   /** @type {number | undefined} */
   #timer;
   /** @type {Promise<void> | undefined} */
@@ -29,8 +35,15 @@ export class Releases {
     this.#send = send;
   }
 
-  /** @param {string} id */
-  add(id) {
+  /**
+   * @param {string} id
+   * @param {boolean} [isLate] An answer to its call was slow.
+   */
+  add(id, isLate) {
+    if (isLate) {
+      if (this.#late.length < LIMIT && this.#late.push({ id, at: performance.now() }) === 1) this.#ripen();
+      return;
+    }
     if (this.#waiting.length === LIMIT) return;
     const count = this.#waiting.push(id);
     if (count === 1 || count === RIDING) this.#flushAfter(count === 1 ? WAIT_MS : CROWDED_WAIT_MS);
@@ -44,6 +57,14 @@ export class Releases {
     if (ids.length === 0) return;
     this.#waiting = ids.concat(this.#waiting).slice(0, LIMIT);
     this.#flushAfter(WAIT_MS);
+  }
+
+  /** Releases the late ids that have waited long enough, and looks again while any are left. */
+  #ripen() {
+    const [late, now] = [this.#late, performance.now()];
+    const unripe = late.findIndex(({ at }, i) => now - at < (late.length - i > MANY_LATE ? CROWDED_LATE_MS : LATE_MS));
+    for (const { id } of late.splice(0, unripe < 0 ? late.length : unripe)) this.add(id);
+    if (late.length > 0) unref(setTimeout(() => this.#ripen(), LOOK_MS));
   }
 
   /** @param {number} ms */
@@ -69,13 +90,12 @@ export class Releases {
 
   async #sendAll() {
     try {
-      for (const most of [ALONE, FEW]) {
-        while (this.#waiting.length > 0) {
-          const ids = this.#waiting.splice(0, most);
-          if (await this.#send(ids)) continue;
-          this.putBack(ids);
-          break;
-        }
+      // The ids that an overloaded node has not read go once more now, and otherwise after the usual wait.
+      for (let refusals = 0; refusals < 2 && this.#waiting.length > 0; ) {
+        const ids = this.#waiting.splice(0, ALONE);
+        if (await this.#send(ids)) continue;
+        this.putBack(ids);
+        refusals++;
       }
     } catch {
       // Further requests to silent nodes would keep the process alive.

@@ -9,10 +9,11 @@ import { bodyIn } from "./verdicts.js";
 
 /**
  * @typedef {object} History
- * @property {number} [attempts] Those that a node has promptly refused for overload do not count.
- * @property {boolean} [hasMetOverload] A node has refused the call for overload, or the client has held it back.
- * @property {boolean} [goesSmall] A node has not read its batch. From then on, it joins only requests that are so small
- *   that nodes always do.
+ * @property {number} [attempts] Those that a node has refused for overload do not count.
+ * @property {boolean} [hadSlowAnswer] A verdict or a refusal for overload was not prompt.
+ * @property {boolean} [hasMetOverload] A node has refused the call for overload, or its rule is known to be overloaded.
+ * @property {boolean} [goesApart] It shares requests only with calls of the same subject.
+ * @property {boolean} [backsOff] Its rule is overloaded, so it uses neither the places nor the requests of other rules.
  *
  * @typedef {Call & CallOptions & History & { text?: string }} Invocation
  * @typedef {Pick<Answer, "status" | "headers" | "body" | "isCollateral"> & { isFromLeader?: boolean }} Reply A node

@@ -10,13 +10,16 @@ export class Ticket {
   /** @type {string | undefined} */
   #id;
   #releases;
+  #isLate;
   #isWaiting = false;
 
   /**
    * @param {Releases} releases
    * @param {string} id
+   * @param {boolean} isLate An answer to its call was slow.
    */
-  constructor(releases, id) {
+  constructor(releases, id, isLate) {
+    this.#isLate = isLate;
     this.#releases = releases;
     this.#id = id;
   }
@@ -32,7 +35,7 @@ export class Ticket {
   }
 
   release() {
-    if (this.#id !== undefined) this.#releases.add(this.#id);
+    if (this.#id !== undefined) this.#releases.add(this.#id, this.#isLate);
     this.forfeit();
   }
 

@@ -26,6 +26,8 @@ class LoopState:
         self.loop = loop
         self.pool = Pool(driver.tls, loop)
         self.joiner = TaskJoiner(self.pool, loop, driver.bound.share(joins=True))
+        self.overload_joiner = TaskJoiner(self.pool, loop, driver.bound.share(joins=True))
+        """The slow requests of overloaded rules must hold up no others."""
         self.room = Room(driver.bound)
         self.chores: set[asyncio.Task[Any]] = set()
         """The tasks that must finish."""
@@ -55,7 +57,7 @@ class Driver:
             while True:
                 step = steps.send(result)
                 if type(step) is Attempt:  # `match` takes several times as long.
-                    result = await state.joiner.join(step)
+                    result = await (state.overload_joiner if step.call.backs_off else state.joiner).join(step)
                 elif type(step) is TakePlace:
                     result = state.room.places(step).take(id(steps))
                 elif type(step) is IfInterrupted and regrets is not None:

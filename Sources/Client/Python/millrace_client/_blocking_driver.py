@@ -22,6 +22,8 @@ class ProcessState:
     def __init__(self, tls: Trust | None, bound: Bound) -> None:
         self.pool = Pool(tls)
         self.joiner = ThreadJoiner(self.pool, bound.share(joins=True))
+        self.overload_joiner = ThreadJoiner(self.pool, bound.share(joins=True))
+        """The slow requests of overloaded rules must hold up no others."""
         self.room = Room(bound)
         self.closed = threading.Event()
 
@@ -40,7 +42,8 @@ class Driver:
             while True:
                 match step := steps.send(result):
                     case Attempt():
-                        result = self._state().joiner.join(step)
+                        state = self._state()
+                        result = (state.overload_joiner if step.call.backs_off else state.joiner).join(step)
                     case TakePlace():
                         room = self._state().room
                         result = room.places(step).take(id(steps))

@@ -195,7 +195,8 @@ class Booking:
         is_first, self._is_settling = not self._is_settling, True
         answer = yield from self._cluster.ask(call, timeout, only=self._node)
         if answer.status == 200:
-            self._invocation.finish(*[self._id_of(step)] if is_first and answer.is_the_only_one(call, now()) else [])
+            own = [self._id_of(step)] if is_first and answer.is_the_only_one(call) else []
+            self._invocation.finish(*own, is_late=answer.may_hide_a_copy(call, now()))
         return answer
 
     def report(self, used: list[int]) -> Steps[object]:

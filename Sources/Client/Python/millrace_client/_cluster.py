@@ -81,31 +81,36 @@ class Cluster:
     def _back_off(
         self, call: Call, timeout: float, only: Node | None, began: float, *, was_sent: bool
     ) -> Steps[Answer]:
-        """Repeats a call with growing pauses. In these it has no place among the calls in flight, which others need."""
+        """Repeats a call with growing pauses. It keeps a place of its rule's, so only so many calls must be woken."""
         give_back: GiveBack | None = None
-        pause, is_rested = FIRST_BACK_OFF, False
+        pause, is_rested, call.has_met_overload = FIRST_BACK_OFF, not was_sent, True
         try:
-            if not call.fails_fast and (subject := call.subject()) is not None:
-                place = TakePlace(joins=False, backs_off=subject)
+            if (subject := call.subject()) is not None:
+                place = TakePlace(joins=True, backs_off=subject)
                 if (give_back := (yield place)) is None:
                     give_back = yield from self._await_turn(call, timeout, began, place)
-                    began, is_rested = now() if _is_patient(call, timeout) else began, not was_sent
-            while was_sent or not call.fails_fast:
+                    began = now() if _is_patient(call, timeout) else began
+                call.backs_off = call.goes_apart = True
+            while is_rested or was_sent or not call.fails_fast:
                 seconds = 0 if is_rested else chance.uniform(pause / 2, pause)
                 if now() + seconds > self._last_start(call, timeout, began):
                     break
-                yield Sleep(seconds)
+                if not is_rested:
+                    yield Sleep(seconds)
                 try:
                     return (yield from self._route(call, timeout, only, began))
                 except Shed as shed:
-                    pause, is_rested, was_sent = min(2 * pause, LONGEST_PAUSE), False, shed.was_sent
+                    pause = pause if is_rested else min(2 * pause, LONGEST_PAUSE)
+                    is_rested, was_sent = False, shed.was_sent
         finally:
             if give_back:
                 give_back()
         raise _overloaded(call)
 
     def _await_turn(self, call: Call, timeout: float, began: float, place: TakePlace) -> Steps[GiveBack]:
-        """Waits for a place among the calls that back off."""
+        """Waits for a place of an overloaded rule."""
+        if call.fails_fast:
+            raise _overloaded(call)
 
         def waits_on() -> bool:
             is_moving = self._throttle.has_verdict(call, since=now() - timeout)
@@ -119,7 +124,12 @@ class Cluster:
 
     def _last_start(self, call: Call, timeout: float, began: float) -> float:
         """A later attempt would be cut short. Its node would seem silent, and the call would need an undo."""
-        return began + (call.wait or 0) + timeout - min(self._attempt_timeout, timeout / 3)
+        return began + (call.wait or 0) + timeout - self._patience(call, timeout)
+
+    def _patience(self, call: Call, timeout: float) -> float:
+        """An attempt's time. A silent node must leave time for the others, but an overloaded one is only slow."""
+        part = timeout / 2 if call.backs_off else timeout / 3
+        return part if call.is_large or part < self._attempt_timeout else self._attempt_timeout
 
     def _route(self, call: Call, timeout: float, only: Node | None, since: float | None) -> Steps[Answer]:
         """Waits for a place, and keeps it through all attempts, so that repeats add no load.
@@ -132,11 +142,14 @@ class Cluster:
         answer = None
         if not (self._delaying and self._is_delayed(call)) and (entry := call.entry()):
             self._fail_in_outage(call)
-            give_back = (yield _JOINED_PLACE) or (yield from self._await_place(call, timeout, _JOINED_PLACE, since))
-            try:
+            if call.backs_off:
                 answer = yield from self._repeat(call, 0, timeout, only, since, entry)
-            finally:
-                give_back()
+            else:
+                give_back = (yield _JOINED_PLACE) or (yield from self._await_place(call, timeout, _JOINED_PLACE, since))
+                try:
+                    answer = yield from self._repeat(call, 0, timeout, only, since, entry)
+                finally:
+                    give_back()
             if answer is not None and answer.problem == "needs-wait":
                 answer = self._note_delay(call, answer, timeout)
         if answer is None:
@@ -193,12 +206,10 @@ class Cluster:
 
         With an `entry`, the attempts are joined with others, and the result is None if the call must go alone.
         """
-        # A silent node must leave time for the others.
-        patience = timeout / 3 if call.is_large or timeout / 3 < self._attempt_timeout else self._attempt_timeout
+        patience = self._patience(call, timeout)
         arrived = now()
         began = arrived if since is None else since
-        if self._throttle.strains and not self._throttle.admits(call, arrived):
-            call.has_met_overload = True
+        if self._throttle.strains and self._is_held_back(call, arrived):
             raise Shed(began, was_sent=False)
         wait_ends = began + wait
         deadline = wait_ends + timeout
@@ -227,10 +238,10 @@ class Cluster:
                     return None
                 if isinstance(outcome, Answer) and outcome.problem == OVERLOADED:
                     self._note_overload(call, outcome)
-                    if call.goes_small or not outcome.is_collateral:
+                    if call.goes_apart or not outcome.is_collateral:
                         self._throttle.note_refusal(call, now())
                         raise Shed(began, was_sent=True)
-                    call.goes_small = True
+                    call.goes_apart = True
                     failures[attempt.node.endpoint.name] = "it is overloaded"
                     break
                 if isinstance(verdict := self._judge(call, attempt.node, outcome), Answer):
@@ -239,6 +250,10 @@ class Cluster:
                 untried.remove(attempt.node)
             yield Sleep(max(0, min(chance.uniform(pause / 2, pause), deadline - now())))
             pause = min(2 * pause, LONGEST_PAUSE)
+
+    def _is_held_back(self, call: Call, time: float) -> bool:
+        """A call of an overloaded rule first needs one of that rule's places, and then a credit."""
+        return not self._throttle.admits(call, time) if call.backs_off else self._throttle.is_overloaded(call, time)
 
     def _accept(self, call: Call, verdict: Answer, only: Node | None) -> Answer:
         if self._throttle.strains:
@@ -254,8 +269,8 @@ class Cluster:
     def _note_overload(self, call: Call, refusal: Answer) -> None:
         """It ends an outage, since `fail_open` would otherwise let the flood pass."""
         call.has_left, call.has_met_overload = False, True
-        if refusal.is_prompt(now()):
-            call.requests -= 1
+        call.had_slow_refusal |= not refusal.is_prompt(now())
+        call.requests -= 1
         refusal.node.health = Health.GOOD
         self._note_decision()
 

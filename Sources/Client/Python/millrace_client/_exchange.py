@@ -95,11 +95,15 @@ class Call:
     may_be_ignored: bool = False
     """Even a node that is cut off may answer it with a success, as it does the undo of a guard's automatic id."""
     requests: int = 0
-    """How many attempts have begun, apart from those that a node has promptly refused for overload."""
+    """How many attempts have begun, apart from those that a node has refused for overload."""
     has_met_overload: bool = False
-    """A node has refused it for overload, or the client has held it back."""
-    goes_small: bool = False
-    """A node has not read its batch. From then on, it joins only requests that are so small that nodes always do."""
+    """A node has refused it for overload, or its rule is known to be overloaded."""
+    had_slow_refusal: bool = False
+    """A refusal for overload was not prompt."""
+    goes_apart: bool = False
+    """It shares requests only with calls of the same `subject`."""
+    backs_off: bool = False
+    """Its rule is overloaded, so it uses neither the places nor the requests of other rules' calls."""
     key: str | None = None
     """The key that it shows or changes. That may be a credential, so it goes into a header field and into no URL."""
 
@@ -177,7 +181,7 @@ class Answer:
     is_from_leader: bool | None = None
     """None unless the request was for a lone call that needs the log. Only then does a node name the leader."""
     is_collateral: bool = False
-    """The node has refused the call's whole batch for overload, and other calls are to blame."""
+    """The node has refused the call's whole batch for overload, and another rule is to blame."""
     problem: str | None = field(init=False, default=None)
 
     def __post_init__(self) -> None:
@@ -204,9 +208,12 @@ class Answer:
     def is_prompt(self, now: float) -> bool:
         return now - self.sent_at < PROMPT_SECONDS
 
-    def is_the_only_one(self, call: Call, now: float) -> bool:
-        """Whether no other copy of the call can be under way."""
-        return call.requests == 1 and self.is_prompt(now) and REPLAYED_FIELD not in self.headers
+    def is_the_only_one(self, call: Call) -> bool:
+        """Whether the client knows of no other copy of the call that could count."""
+        return call.requests == 1 and REPLAYED_FIELD not in self.headers
+
+    def may_hide_a_copy(self, call: Call, now: float) -> bool:
+        return call.had_slow_refusal or not self.is_prompt(now)
 
     def is_verdict_on(self, call: Call) -> bool:
         if self.problem in FULL or (self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects)):

@@ -15,7 +15,7 @@ MAXIMUM_RESPONSE_BYTES = 256 << 20
 MAXIMUM_IDLE_CONNECTIONS = 100
 """For each node."""
 MAXIMUM_IDLE_SECONDS = 60
-"""A node closes a connection that was idle for 75 seconds."""
+"""By default, a node closes a connection that was idle for 620 seconds."""
 LIMIT_FIELDS = frozenset(
     ("RateLimit-Policy", "RateLimit", "X-RateLimit-Limit", "X-RateLimit-Remaining", "X-RateLimit-Reset", "Retry-After")
 )

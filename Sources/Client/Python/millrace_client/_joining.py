@@ -11,15 +11,12 @@ from typing import Any, Protocol
 from ._encoding import target
 from ._exchange import FULL, OVERLOADED, PROBLEM_PREFIX, Answer, Call, Health, Node, json_object
 from ._http import Response
-from ._overload import flooding
 from ._steps import TIMEOUT_SLICES, Attempt, Outcome, Send, chance, now
 
 BATCH = target("batch")
 MAXIMUM_CALLS = 1024
 MAXIMUM_BYTES = 1_000_000
 """Nodes take 1 MiB, and so does nginx by default."""
-SMALL_BYTES = 3500
-"""Even an overloaded node reads a request of up to 4 KiB."""
 MAXIMUM_REQUESTS = 2
 OVERDUE_SECONDS = 0.1
 """An older request leaves its turn to the next one, since its node may hang."""
@@ -44,7 +41,7 @@ class Batch:
             request = first.call.request(node, first.fields, first.wait, first.timeout)
         else:
             body = '{"calls":[' + ",".join([attempt.entry for attempt in attempts]) + "]"
-            if first.released.ids and (ids := first.released.take(_bytes_for(first.call) - len(body))):
+            if first.released.ids and (ids := first.released.take(MAXIMUM_BYTES - len(body))):
                 self._released = ids
                 body += ',"release":' + json.dumps(ids, separators=(",", ":"))
             fields = first.fields + "Content-Type: application/json\r\n"
@@ -82,23 +79,16 @@ class Batch:
         return status < 500 or body.get("type") == PROBLEM_PREFIX + OVERLOADED
 
     def _unread(self, status: int, body: dict[str, Any]) -> list[Answer]:
-        calls = [attempt.call for attempt in self.attempts]
-        blamed = flooding(calls)
+        """A node judges a batch by its first call."""
+        subjects = [attempt.call.subject() for attempt in self.attempts]
         return [
-            Answer(status, {}, body, self.node, self.sent_at, is_collateral=call.subject() not in blamed)
-            for call in calls
+            Answer(status, {}, body, self.node, self.sent_at, is_collateral=subject is None or subject != subjects[0])
+            for subject in subjects
         ]
 
 
-def _bytes_for(call: Call) -> int:
-    return SMALL_BYTES if call.goes_small else MAXIMUM_BYTES
-
-
 def _may_share(first: Call, call: Call) -> bool:
-    """In small requests, the calls that nodes always take stay apart from those that they may refuse."""
-    if first.goes_small and call.goes_small:
-        return (first.subject() is None) == (call.subject() is None)
-    return first.goes_small == call.goes_small
+    return first.goes_apart == call.goes_apart and (not call.goes_apart or first.subject() == call.subject())
 
 
 def _are_answers(answers: Any, count: int) -> bool:
@@ -150,7 +140,7 @@ class Joiner:
                 continue
             node = node or (room == 1 and self._leader_for(attempt)) or self._best_of(attempt.nodes)
             if _is_among_the_best(node, attempt.nodes) and (not attempts or _may_share(attempts[0].call, attempt.call)):
-                if attempts and (len(attempts) == room or size + len(attempt.entry) > _bytes_for(attempt.call)):
+                if attempts and (len(attempts) == room or size + len(attempt.entry) > MAXIMUM_BYTES):
                     break
                 # A finalizer may have made a call meanwhile, and taken this attempt along.
                 if self.waiting.pop(attempt, None):

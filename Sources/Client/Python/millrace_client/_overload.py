@@ -1,8 +1,6 @@
 """Holds back the calls of a rule that the nodes refuse for overload."""
 
 import math
-from collections import Counter
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ._exchange import Call
@@ -25,7 +23,7 @@ class Shed(Exception):
         self.began = began
         """When the call's timeout began."""
         self.was_sent = was_sent
-        """Otherwise the throttle has held it back."""
+        """Otherwise its rule is known to be overloaded."""
 
 
 @dataclass(slots=True)
@@ -47,6 +45,9 @@ class Throttle:
 
     def __init__(self) -> None:
         self.strains: dict[Subject | None, Strain] = {}
+
+    def is_overloaded(self, call: Call, now: float) -> bool:
+        return self.has_refusal(call, since=now - MEMORY_SECONDS)
 
     def admits(self, call: Call, now: float) -> bool:
         strain = self.strains.get(call.subject())
@@ -81,10 +82,3 @@ class Throttle:
 
     def has_verdict(self, call: Call, since: float) -> bool:
         return (strain := self.strains.get(call.subject())) is not None and strain.decided_at >= since
-
-
-def flooding(calls: Sequence[Call]) -> set[Subject]:
-    """The rules that have at least an equal share of a batch. A node that has not read the batch cannot name them."""
-    counts = Counter(subject for call in calls if (subject := call.subject()) is not None)
-    total = counts.total()
-    return {subject for subject, count in counts.items() if count * len(counts) >= total}

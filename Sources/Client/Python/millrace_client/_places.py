@@ -14,8 +14,6 @@ from ._steps import GiveBack, TakePlace
 Wake: TypeAlias = Callable[[], object]
 
 JOINED_PLACES = 1024
-BACK_OFF_PLACES = 1024
-"""So many calls of an overloaded rule back off at a time. Without a bound, waking them could take all the CPU."""
 
 
 class DefaultBound(int):
@@ -101,16 +99,17 @@ class Room:
     def __init__(self, bound: Bound) -> None:
         self.alone = Places(bound.count)
         self.joined = Places(JOINED_PLACES) if isinstance(bound.count, DefaultBound) else self.alone
+        self._bound = bound
         self._backing_off: dict[Subject, Places] = {}
+        """Each overloaded rule has places of its own."""
 
     def places(self, wanted: TakePlace) -> Places:
         if wanted.backs_off is None:
             return self.joined if wanted.joins else self.alone
         if len(self._backing_off) > MAXIMUM_SUBJECTS:
             self._backing_off.clear()
-        return self._backing_off.get(wanted.backs_off) or self._backing_off.setdefault(
-            wanted.backs_off, Places(BACK_OFF_PLACES)
-        )
+        rule, count = wanted.backs_off, self._bound.places(joins=True)
+        return self._backing_off.get(rule) or self._backing_off.setdefault(rule, Places(count))
 
     def give_back(self, caller: int) -> None:
         for places in (self.alone, self.joined, *self._backing_off.copy().values()):

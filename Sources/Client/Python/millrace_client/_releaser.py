@@ -12,7 +12,7 @@ from ._blocking_driver import Driver
 from ._cluster import Cluster
 from ._credentials import Trust
 from ._exchange import OVERLOADED
-from ._joining import MAXIMUM_BYTES, SMALL_BYTES
+from ._joining import MAXIMUM_BYTES
 from ._places import Bound
 from ._steps import Steps, now
 
@@ -69,6 +69,7 @@ class Courier:
         driver, seen = Driver(self._tls, Bound(1, nodes=1)), None
         try:
             while not self.closed.wait(LOOK_SECONDS) and self._goes_on():
+                self.released.ripen(now())
                 if len(self.released.ids) >= MANY_IDS or (seen is not None and seen == self.released.oldest()):
                     driver.run(_flush(self._cluster))
                 seen = self.released.oldest()
@@ -78,7 +79,7 @@ class Courier:
     def _goes_on(self) -> bool:
         """It gives up the lock before it looks, so that a new receipt either is seen or starts the next thread."""
         self._running.release()
-        return bool(self.held or self.released.ids) and self._running.acquire(blocking=False)
+        return bool(self.held or self.released.ids or self.released.late) and self._running.acquire(blocking=False)
 
 
 class Receipt:
@@ -87,14 +88,17 @@ class Receipt:
     After a fork, either process may still undo the call, so neither releases them.
     """
 
-    __slots__ = ("_courier", "_forks_before", "_id", "ids")
+    __slots__ = ("_courier", "_forks_before", "_id", "ids", "is_late")
 
     forks: ClassVar[int] = 0
     # When the interpreter exits, the module's globals may be gone before the last receipt.
     _process = staticmethod(os.getpid)
+    _now = staticmethod(now)
 
     def __init__(self, courier: Courier, automatic_id: str) -> None:
         self.ids: tuple[str, ...] = ()
+        self.is_late = False
+        """An answer was slow, so the ids wait for a while before they are released."""
         self._id = automatic_id
         self._forks_before = self.forks
         self._courier = courier
@@ -105,21 +109,23 @@ class Receipt:
         if (courier := getattr(self, "_courier", None)) is None:  # An exception has interrupted `__init__`.
             return
         if self._forks_before == self.forks and courier.process == self._process():
-            courier.released.ids.extend(self.ids)
+            if self.is_late:
+                courier.released.late.extend([(self._now(), one) for one in self.ids])
+            else:
+                courier.released.ids.extend(self.ids)
         courier.held.discard(self._id)
 
 
 def _flush(cluster: Cluster) -> Steps[None]:
-    """If an overloaded node does not read a large request, the ids go in small ones."""
-    deadline, released = now() + SENDING_SECONDS, cluster.released
-    for room in (MAXIMUM_BYTES, SMALL_BYTES):
-        while (left := deadline - now()) > 0 and (ids := released.take(room)):
-            answer = yield from cluster.release(ids, left)
-            if answer is not None and answer.problem == OVERLOADED:
-                released.put_back(ids)
-                break
-            if answer is None or answer.status != 200:
-                return
+    """The ids that an overloaded node has not read go once more now, and otherwise at the next look."""
+    deadline, released, refusals = now() + SENDING_SECONDS, cluster.released, 0
+    while refusals < 2 and (left := deadline - now()) > 0 and (ids := released.take(MAXIMUM_BYTES)):
+        answer = yield from cluster.release(ids, left)
+        if answer is not None and answer.problem == OVERLOADED:
+            released.put_back(ids)
+            refusals += 1
+        elif answer is None or answer.status != 200:
+            return
 
 
 def _note_fork() -> None:

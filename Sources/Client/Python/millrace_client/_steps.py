@@ -67,7 +67,7 @@ class TakePlace:
 
     joins: bool
     backs_off: Subject | None = None
-    """With this, the place is instead one among the calls of that rule that back off."""
+    """With this, it is one of the places of that overloaded rule."""
 
 
 @dataclass(slots=True)

@@ -102,8 +102,9 @@ class Invocation:
             answer = yield from self._means.cluster.ask(call, timeout)
             # A node that is cut off has a reservation of its own, so nobody would end the one in the log.
             stands = answer.status == 200 and not (answer.body.get("isolated") and "id" in answer.body)
-            if "remembered" in answer.body and call.automatic_id and answer.is_the_only_one(call, now()):
+            if "remembered" in answer.body and call.automatic_id and answer.is_the_only_one(call):
                 self._receipt = self._means.releaser.receipt(call.automatic_id)
+                self._receipt.is_late = answer.may_hide_a_copy(call, now())
             if not (stands or call.is_in_doubt or self._is_guarded):
                 call.is_in_doubt = self._means.slow_refusals.needs_undo(answer)
             # The cluster would have replayed an attempt that had counted. A node that is cut off cannot know of one.
@@ -114,9 +115,10 @@ class Invocation:
             if call.is_in_doubt and not stands:
                 self._discard(stake)
 
-    def finish(self, *other_ids: str) -> None:
+    def finish(self, *other_ids: str, is_late: bool = False) -> None:
         """The call needs no further request. Unless it is undone, its id and these are released when it is dropped."""
         if self._receipt and self._call.automatic_id:
+            self._receipt.is_late |= is_late
             self._receipt.ids = (self._call.automatic_id, *other_ids)
 
     def anew(self) -> "Invocation":
