@@ -5,6 +5,13 @@ import Testing
 extension SystemTests {
     @Suite(.timeLimit(.minutes(5)))
     struct IdleConnectionTests {
+        @Test func aSettingSaysWhenHTTPConnectionsAreClosed() throws {
+            try ClusterHarness.run(nodes: 1, with: ["--http-idle-timeout", "2s"]) { cluster in
+                let socket = try Socket(port: cluster.nodes[0].httpPort, timeout: 60)
+                #expect(try socket.readToEnd() == [])
+            }
+        }
+
         @Test("A connection that has been used and is idle costs less than 20 KB", .long)
         func memory() throws {
             try ClusterHarness.run(nodes: 1) { cluster in

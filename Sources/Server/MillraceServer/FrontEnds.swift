@@ -32,6 +32,7 @@ final class FrontEnds: Service {
             var configuration = HTTPServer.Configuration(
                 host: address.host, port: address.port,
                 access: node.clientAccess, budget: node.budget,
+                idleSeconds: Int(node.options.httpIdleTimeout.components.seconds),
                 shutdownSeconds: FrontEnds.closingSeconds)
             configuration.prepareConnection = node.files.tls?.prepare
             configuration.isReady = { node.notReadyReason == nil }

@@ -67,6 +67,20 @@ import Testing
         }
     }
 
+    @Test(arguments: ["check", "auth-request", "check-once", "auth-request-once"])
+    func noAnswerMayBeCached(path: String) async throws {
+        try await run { (bench) async throws in
+            var answers: [Answer] = []
+            for rule in ["unknown"] + repeatElement("api", count: 5) {
+                answers.append(try await bench.call("GET", "/v1/\(path)/\(rule)"))
+            }
+            bench.handler.fail(.timeout)
+            answers.append(try await bench.call("GET", "/v1/\(path)/keyed"))
+            #expect(answers.map { $0.status / 100 } == [5, 2, 2, 2, 2, 4, 5])
+            #expect(answers.allSatisfy { $0.headers["cache-control"] == "no-store" })
+        }
+    }
+
     @Test func theEventLoopAnswers() async throws {
         try await Bench.run { (bench) async throws in
             let answer = try await bench.call("GET", "/v1/check/api", headers: ["Origin: null", "Host: shop.example"])

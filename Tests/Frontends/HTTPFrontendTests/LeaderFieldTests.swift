@@ -15,6 +15,8 @@ import Testing
                 let answer = try await bench.call("POST", "/v1/" + path, body, headers: ["Idempotency-Key: " + path])
                 #expect(answer.headers["millrace-leader"] == value, "\(path)")
             }
+            let reserved = try await bench.call("POST", "/v1/reserve", body, headers: ["Millrace-Call: drawn"])
+            #expect(reserved.headers["millrace-leader"] == value)
             #expect(try await bench.acquire(body).headers["millrace-leader"] == nil)
             // A proxy passes its visitor's fields on, and the answer's fields back.
             let check = try await bench.call("POST", "/v1/check/api", headers: ["Idempotency-Key: a"])

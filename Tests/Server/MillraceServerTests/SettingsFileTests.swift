@@ -73,6 +73,10 @@ final class SettingsFileTests {
         #expect(proxies == (try TrustedProxies(parsing: "10.0.0.0/8,::1")))
     }
 
+    @Test func idleConnectionsOutlastThoseOfGooglesLoadBalancer() throws {
+        #expect(try start(base).options.httpIdleTimeout > .seconds(600))
+    }
+
     @Test func aSecretFileMayBeginWithAByteOrderMark() throws {
         let file: String = try write("secret", "\u{FEFF}" + ClusterSecret.random().line + "\r\n")
         #expect(try start(base + "secret-file: \(file)").options.secrets.count == 1)
@@ -84,6 +88,7 @@ final class SettingsFileTests {
         ("timescale", "1"), ("udp", "perhaps"), ("stop-delay", "2"), ("start-timeout", "61m"),
         ("trusted-proxies", "10.0.0.0/33"), ("http-names", "a:1"), ("secret-file", "/none"), ("watch-rules", "true"),
         ("http", "0.0.0.0:8081"), ("http", "127.0.0.1:7101"), ("key-memory", "1"), ("outage-refill", "x"),
+        ("http-idle-timeout", "0"), ("http-idle-timeout", "61m"),
     ])
     func errorsSayWhereTheSettingComesFrom(name: String, value: String) {
         let variable: String = "MILLRACE_" + name.uppercased().replacing("-", with: "_")

@@ -349,7 +349,9 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     private func form(of request: PlainRequest, leader: KnownLeader? = nil) -> ResponseText.Form {
-        ResponseText.Form(accept: request.accept, hasBody: request.head.method != .HEAD, leader: leader)
+        ResponseText.Form(
+            accept: request.accept, hasBody: request.head.method != .HEAD, leader: leader, isCheck: request.check != nil
+        )
     }
 
     private func passWhole(_ request: PlainRequest, _ context: ChannelHandlerContext) {

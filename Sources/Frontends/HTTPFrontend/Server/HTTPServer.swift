@@ -40,12 +40,16 @@ public final class HTTPServer: Service {
         /// Whether the node can decide. While it cannot, a 503 ends its connection: behind one address for several
         /// nodes, only a new connection can reach another node.
         public var isReady: @Sendable () -> Bool = { true }
-        /// The answer to a call with an idempotency key names it.
+        /// The answer to a call with an idempotency key or an automatic id names it.
         public var leader: @Sendable () -> KnownLeader? = { nil }
+
+        /// Longer than the 600 s for which Google's load balancers keep a connection, which nobody can shorten. If the
+        /// server closed first, a request that is on its way would fail.
+        public static let standardIdleSeconds: Int = 620
 
         public init(
             host: String = "127.0.0.1", port: Int = 8080, access: PortAccess = .open,
-            budget: BufferBudget = BufferBudget(), idleSeconds: Int = 75, shutdownSeconds: Int = 5
+            budget: BufferBudget = BufferBudget(), idleSeconds: Int = standardIdleSeconds, shutdownSeconds: Int = 5
         ) {
             self.host = host
             self.port = port
@@ -198,8 +202,10 @@ public final class HTTPServer: Service {
         memory.endPage()
         // Once the connection has taken the response, its `InputPacer` counts it.
         if requests.channel.isWritable { memory.end() }
-        // The fields of a proxy's check are a visitor's, who may also see the answer.
-        if head.headerFields.contains(.idempotencyKey), CheckRequest(head) == nil {
+        if CheckRequest(head) != nil {
+            // It names no leader: its fields are a visitor's, who may also see the answer.
+            response.headers[.cacheControl] = "no-store"
+        } else if head.headerFields.contains(.idempotencyKey) || head.headerFields.contains(.call) {
             configuration.leader()?.add(to: &response.headers)
         }
         response.headers.append(HTTPField(name: .date, value: date.now))

@@ -25,6 +25,8 @@ struct ResponseText: ~Copyable, FieldWriter {
         var hasBody: Bool
         /// Nil unless the response names it.
         var leader: KnownLeader?
+        /// Whether it answers a proxy. A cached answer would let visitors pass uncounted.
+        var isCheck: Bool = false
 
         /// Whether a refusal is a problem document.
         var acceptsProblem: Bool { accept.map { Problem.isAccepted(by: $0) } ?? false }
@@ -52,6 +54,7 @@ struct ResponseText: ~Copyable, FieldWriter {
     consuming func end(_ body: consuming TextBytes, form: Form, date: String) -> ByteBuffer {
         let length = Int64(body.count)
         add(.contentLength) { $0 += length }
+        if form.isCheck { add(.cacheControl) { $0 += "no-store" } }
         form.leader?.add(to: &self)
         add(.date) { $0 += date }
         text.add("\r\n")

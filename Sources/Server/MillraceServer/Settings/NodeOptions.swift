@@ -26,6 +26,8 @@ public struct NodeOptions: Sendable {
     public var http: Address?
     /// The DNS names under which operators open the page.
     public var httpNames: [String] = []
+    /// How long an HTTP connection may be idle before it is closed. Only whole seconds count.
+    public var httpIdleTimeout: Duration = .seconds(HTTPServer.Configuration.standardIdleSeconds)
     /// The proxies whose addresses in `X-Forwarded-For` are passed over.
     public var trustedProxies: TrustedProxies = .loopback
     public var resp: Address?
@@ -140,6 +142,9 @@ public struct NodeOptions: Sendable {
         }
         guard (20...10_000).contains(timescale) else {
             throw StartFailure(.configuration, "--timescale must be from 20 to 10000 percent, not \(timescale)")
+        }
+        guard httpIdleTimeout >= .seconds(1) else {
+            throw StartFailure(.configuration, "--http-idle-timeout must be at least 1s")
         }
         guard maximumFiles >= ConnectionLimits.minimumFiles else {
             throw StartFailure(

@@ -108,6 +108,7 @@ extension Settings {
     private func readPorts(into options: inout NodeOptions) throws(StartFailure) {
         options.http = try value("http", httpAddress)
         options.httpNames = try value("http-names", Settings.httpNames) ?? []
+        options.httpIdleTimeout = try duration("http-idle-timeout") ?? options.httpIdleTimeout
         options.trustedProxies = try value("trusted-proxies") { try TrustedProxies(parsing: $0) } ?? .loopback
         options.resp = try address("resp")
         options.respAnnounce = try address("resp-announce")

@@ -12,8 +12,8 @@ public struct Settings: Sendable {
     /// The names of all settings.
     public static let names: [String] = [
         "node", "cluster", "size", "join", "address", "listen", "data", "http", "resp", "grpc", "clients", "rules",
-        "watch-rules", "http-names", "trusted-proxies", "resp-announce", "sentinel-name", "resp-password", "token",
-        "tokens", "redis-script",
+        "watch-rules", "http-names", "http-idle-timeout", "trusted-proxies", "resp-announce", "sentinel-name",
+        "resp-password", "token", "tokens", "redis-script",
         "secret-file", "tls-cert", "tls-key", "tls-ca", "insecure", "key-memory", "outage-refill", "start-timeout",
         "stop-delay", "timescale", "udp", "log-level", "decision-log",
     ]

@@ -56,6 +56,9 @@ struct Serve: AsyncParsableCommand {
     @Option(help: ArgumentHelp("The DNS names under which the page may be opened.", valueName: "name,…"))
     var httpNames: String?
 
+    @Option(help: ArgumentHelp("How long an idle HTTP connection stays open; by default 620s.", valueName: "time"))
+    var httpIdleTimeout: String?
+
     @Option(
         help: ArgumentHelp(
             "Proxies in front of the one that asks, which are no visitors; by default loopback.",
@@ -178,6 +181,7 @@ struct Serve: AsyncParsableCommand {
             "data": data,
             "http": http,
             "http-names": httpNames,
+            "http-idle-timeout": httpIdleTimeout,
             "trusted-proxies": trustedProxies,
             "resp": resp,
             "resp-announce": respAnnounce, "sentinel-name": sentinelName,
