@@ -6,7 +6,7 @@ extension SystemTests {
     /// nginx, Caddy, Traefik and Envoy's `ext_authz` limit their visitors with the configurations of the guides.
     @Suite(.timeLimit(.minutes(5)))
     struct ReverseProxyTests {
-        /// Answers with the header fields that it has got.
+        /// Answers with the path and the header fields that it has got.
         static let app = """
             import sys
             from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -14,8 +14,8 @@ extension SystemTests {
             class App(BaseHTTPRequestHandler):
                 def do_GET(self):
                     self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                    body = b"app " + self.headers.as_bytes()
-                    self.send_response(200)
+                    body = f"app {self.path} ".encode() + self.headers.as_bytes()
+                    self.send_response(404 if self.path == "/missing" else 200)
                     self.send_header("Content-Length", len(body))
                     self.end_headers()
                     self.wfile.write(body)
@@ -137,7 +137,7 @@ extension SystemTests {
                 "Host: shop.example", "Origin: https://other.example", "Authorization: Bearer mine",
                 "Millrace-Token: mine", "User-Agent: Mozilla/5.0")
             let requests: [(path: String, options: [String])] = [
-                ("/", foreign), ("/a?rule=other", ["-d", "a body"]),
+                ("/moved", foreign), ("/a?rule=other", ["-d", "a body"]),
                 ("/", fields("Connection: Upgrade", "Upgrade: h2c")), ("/", foreign), ("/", ["--head"]),
             ]
             let answers = try requests.enumerated().map { i, request in
@@ -146,7 +146,7 @@ extension SystemTests {
             }
             #expect(answers.map(\.status) == [200, 200, 200, 429, 429], "\(proxy)\n\(proxy.log)")
             #expect(answers[0].body.contains("Bearer mine") && !answers[0].body.contains(token), "\(proxy)")
-            if proxy.kind != .traefik {
+            if ![.traefik, .ingressNginx].contains(proxy.kind) {
                 #expect(answers[0].headers["ratelimit"]?.hasPrefix(#""web";r=2;"#) == true, "\(proxy)")
             }
             if proxy.kind == .nginx {
@@ -171,6 +171,11 @@ extension SystemTests {
             ] {
                 let status = try proxy.ask(from: visitor(1, proxy), path, options).status
                 #expect((400..<500).contains(status), "\(proxy): \(path.prefix(20)) \(options.map { $0.prefix(40) })")
+            }
+            // The node cannot read these. ingress-nginx takes its 400 for an error.
+            for options in [(0..<200).flatMap { fields("F\($0): a") }, fields("F: \u{1}")] {
+                let status: Int = try proxy.ask(from: visitor(1, proxy), "/", options).status
+                #expect(status / 100 == (proxy.kind == .ingressNginx ? 5 : 4), "\(proxy): \(options.count)")
             }
             #expect(try proxy.ask(from: visitor(1, proxy)).status == 429, "\(proxy)")
         }

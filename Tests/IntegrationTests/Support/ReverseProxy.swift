@@ -4,7 +4,7 @@ import TestSupport
 /// A real reverse proxy with the configuration of its guide. Only addresses, the token and timeouts are changed.
 final class ReverseProxy: CustomStringConvertible {
     enum Kind: String, CaseIterable {
-        case nginx, caddy, debianCaddy, traefik, envoy
+        case nginx, ingressNginx, caddy, debianCaddy, traefik, envoy
         /// Envoy with `failure_mode_allow: true`, where any error would let a visitor pass.
         case lenientEnvoy
     }
@@ -16,17 +16,19 @@ final class ReverseProxy: CustomStringConvertible {
 
     /// Starts a proxy that asks three nodes at these addresses, and passes requests on to the port `app`. With
     /// the file of an `authority`, it follows all recipes of the guide, of which TLS is one. Unless it
-    /// `keepsTimeouts`, it waits long enough for a busy machine.
+    /// `keepsTimeouts`, it waits long enough for a busy machine. If it `isInSite`, it has a ``ProxySite``'s settings.
     init(
         _ kind: Kind, nodes: [(host: String, port: Int)], token: String, app: Int, authority: String? = nil,
-        keepsTimeouts: Bool = false
+        keepsTimeouts: Bool = false, isInSite: Bool = false
     ) throws {
         let (folder, ports) = (try TemporaryFolder(), try FreePorts.take(2))
         (self.kind, self.folder, port) = (kind, folder, ports[0])
         let moved = [
             8000: port, 8090: ports[1], 3000: app, 8081: nodes[0].port, 8082: nodes[1].port, 8083: nodes[2].port,
         ]
-        let guide: [String] = try ReverseProxy.blocks(of: kind)
+        var guide: [String] = try ReverseProxy.blocks(of: kind)
+        if kind == .ingressNginx { guide = try IngressNginx.configuration(from: guide) }
+        if isInSite { guide = ProxySite.around(guide, of: kind) }
         let blocks = (authority == nil ? guide : ReverseProxy.followRecipes(guide, of: kind)).map { block in
             block.replacing(#/(listen |address: :)8000/#) { $0.1.replacing(" :", with: " ") + "127.0.0.1:8000" }
                 .replacing("0.0.0.0", with: "127.0.0.1")
@@ -68,8 +70,13 @@ final class ReverseProxy: CustomStringConvertible {
 
     /// The code blocks of the guide.
     private static func blocks(of kind: Kind) throws -> [String] {
-        let name =
-            [.envoy, .lenientEnvoy].contains(kind) ? "envoy-ext-authz" : kind == .debianCaddy ? "caddy" : kind.rawValue
+        let name: String =
+            switch kind {
+            case .nginx, .caddy, .traefik: kind.rawValue
+            case .ingressNginx: "ingress-nginx"
+            case .debianCaddy: "caddy"
+            case .envoy, .lenientEnvoy: "envoy-ext-authz"
+            }
         let parts = try Repository.text(of: "docs/guides/\(name).md").components(separatedBy: "```")
         return stride(from: 1, to: parts.count, by: 2).map { String(parts[$0].drop { $0 != "\n" }) }
     }
@@ -82,12 +89,14 @@ final class ReverseProxy: CustomStringConvertible {
         }
         switch kind {
         case .nginx:
-            add(1, 2, after: "listen 8000;")
-            text.replace("proxy_pass http://millrace/v1/auth-request-once/;", with: blocks[4] + blocks[5])
+            add(1, 2, 6, after: "listen 8000;")
+            text.replace("proxy_pass http://millrace/v1/auth-request-once/$millrace_rule;", with: blocks[4] + blocks[5])
             text += blocks[3]
+        case .ingressNginx: break
         case .caddy, .debianCaddy:
             add(1, 2, after: "vars rule web")
             add(3, after: "transport http {")
+            text.replace(":8000 {", with: ":8000 {\nhandle_errors {\nrespond page {http.error.status_code}\n}")
             add(4, after: ":8000 {")
             // The site's own authentication: one that refuses, and one that is down.
             text.replace(
@@ -99,7 +108,7 @@ final class ReverseProxy: CustomStringConvertible {
             add(2, after: "\n  routers:")
             add(3, 4, after: "\n  middlewares:")
             add(6, after: "\n  services:")
-            text.replace("[own-method", with: "[cors, own-method")
+            text.replace("[own-fields", with: "[cors, own-fields")
             text.replace("http://127.0.0.1:808", with: "https://127.0.0.1:808")
             return [blocks[0] + "ping: {manualRouting: true}\n", text + blocks[5]]
         case .envoy, .lenientEnvoy: text += blocks[1]
@@ -110,13 +119,16 @@ final class ReverseProxy: CustomStringConvertible {
     /// Writes files that keep the proxy in the foreground, in its folder and on loopback. Returns its command.
     private static func prepare(_ kind: Kind, _ blocks: [String], in folder: TemporaryFolder) throws -> [String] {
         switch kind {
-        case .nginx:
+        case .nginx, .ingressNginx:
             let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map { "\($0)_temp_path \($0);" }.joined()
             let main = "daemon off; master_process off; pid pid; error_log stderr; events {}"
             let own = "access_log off; add_header Strict-Transport-Security max-age=60 always;"
-            // A request for /moved is checked there, and again after its internal redirect.
-            let moved = "location = /moved { auth_request /_millrace/web; try_files /none /; }"
-            let site: String = blocks[0].replacing("location @refused {", with: "\(moved) location @refused {")
+            // A request for /moved is limited there, and is then redirected internally to another limited location.
+            let moved: String = """
+                location = /moved { set $millrace_rule web; set $millrace_then @moved; try_files "" $millrace_next; }
+                location @moved { try_files /none /; }
+                """
+            let site: String = blocks[0].replacing("location @app {", with: "\(moved) location @app {")
             let file = try folder.write("nginx.conf", "\(main) http { \(own) \(paths) \(site) }")
             return ["nginx", "-p", folder.path, "-c", file]
         case .caddy, .debianCaddy:
