@@ -14,7 +14,8 @@ struct BackupCommand: AsyncParsableCommand {
         commandName: "backup", abstract: "Save a cluster's rules, plans and usage to a file that only you can read.",
         discussion: "'millrace restore' creates a new cluster from the file.")
 
-    @Argument(help: ArgumentHelp("The file to write. It must not exist.", valueName: "file"))
+    @Argument(
+        help: ArgumentHelp("The file to write, which must not exist, or - for the standard output.", valueName: "file"))
     var file: String
 
     @Option(
@@ -27,24 +28,19 @@ struct BackupCommand: AsyncParsableCommand {
     func run() async throws {
         try await withExitCodes {
             if let fromData { return try save(folder: fromData) }
-            let output = try BackupFile(file)
+            let output: BackupOutput = try BackupOutput(file)
             try await HTTPClient(target.http).stream("GET", "/v1/backup", silence: .minutes(10)) { parts in
                 do {
                     while let part = try await parts.next() { try output.append(Array(buffer: part)) }
                 } catch let error where !(error is StartFailure) {
                     throw StartFailure(
                         .failed,
-                        "the backup was cut short after \(output.bytes) bytes, and nothing was saved: check that the "
-                            + "node runs, and try again")
+                        "the backup was cut short after \(output.bytes) bytes, and \(output.remains): check that "
+                            + "the node runs, and try again")
                 }
             }
-            try finish(output)
+            try output.finish()
         }
-    }
-
-    private func finish(_ output: BackupFile) throws {
-        try output.finish()
-        say("saved \(output.bytes) bytes in \(file)")
     }
 
     private func save(folder: String) throws {
@@ -61,9 +57,9 @@ struct BackupCommand: AsyncParsableCommand {
         guard let backup else {
             throw StartFailure(.configuration, "'\(folder)' has no data of a cluster: name another node's folder")
         }
-        let output = try BackupFile(file)
+        let output: BackupOutput = try BackupOutput(file)
         for part in backup.parts { try output.append(part) }
-        try finish(output)
+        try output.finish()
         let term: Term = disk.entries.last?.term ?? disk.snapshot?.term ?? 0
         let index: LogIndex = disk.entries.last?.index ?? disk.snapshot?.index ?? 0
         warn(

@@ -1,19 +1,12 @@
 import Foundation
-import MillraceBasics
-import MillraceClusterState
 import MillraceServer
 import MillraceSystemCalls
 
 /// A new file for a backup, which only its owner can read. It gets its name only once it is whole and on the disk.
 final class BackupFile {
-    private let name: String
+    let name: String
     private let unfinishedName: String
     private let handle: FileHandle
-    private var check: Backup.Check = Backup.Check()
-    private(set) var bytes: Int = 0
-
-    /// A node may share the disk. One sync of a whole large backup would hold up its log for seconds.
-    private static let bytesPerSync: Int = 2 << 20
 
     /// Throws if there is a file with this name.
     init(_ name: String) throws(StartFailure) {
@@ -25,22 +18,17 @@ final class BackupFile {
 
     deinit { unlink(unfinishedName) }
 
-    func append(_ part: [UInt8]) throws(StartFailure) {
-        check.add(part)
-        let syncs: Int = bytes / BackupFile.bytesPerSync
-        bytes += part.count
-        try writing {
-            try handle.write(contentsOf: part)
-            if bytes / BackupFile.bytesPerSync > syncs { try handle.synchronize() }
-        }
-    }
+    func append(_ piece: Data) throws(StartFailure) { try writing { try handle.write(contentsOf: piece) } }
 
-    /// Throws unless the parts are a whole backup.
-    func finish() throws(StartFailure) {
-        do { try check.finish() } catch { throw StartFailure(.failed, "\(error). Nothing was saved") }
+    func sync() throws(StartFailure) {
         try writing {
             guard DiskCalls.sync(handle.fileDescriptor) == 0 else { throw POSIXError(.init(rawValue: errno) ?? .EIO) }
         }
+    }
+
+    /// Gives the file its name.
+    func finish() throws(StartFailure) {
+        try sync()
         try BackupFile.checkIsNew(name)
         try writing {
             guard rename(unfinishedName, name) == 0 else { throw POSIXError(.init(rawValue: errno) ?? .EIO) }
