@@ -83,7 +83,7 @@ extension SystemTests {
             let restored = try Binary.run(
                 "restore", folder.file("short"), "--node", "1", "--address", "h:1", "--data", target.file("data"))
             #expect(restored.code == 78 && restored.errors.contains("cut short"), "\(restored)")
-            #expect(try FileManager.default.contentsOfDirectory(atPath: target.path) == [])
+            #expect(try FileManager.default.subpathsOfDirectory(atPath: target.path) == ["data", "data/restoring"])
         }
 
         @Test func whatTheLargestTimescaleHasWrittenOpens() throws {

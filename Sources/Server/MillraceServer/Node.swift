@@ -298,6 +298,7 @@ extension Node {
     private static func openLog(
         _ options: NodeOptions, logger: Logger
     ) throws(StartFailure) -> (WriteAheadLog, PersistedState) {
+        try RestoreMark.checkIsAbsent(in: options.dataFolder)
         // The log says to which cluster it belongs.
         let identity = DataIdentity(node: options.node, cluster: "")
         do {

@@ -2,9 +2,9 @@ import MillraceSystemCalls
 import NIOCore
 
 /// The memory that this process may use: that of the machine, or less if a control group or `ulimit` limits it.
-enum AvailableMemory {
+package enum AvailableMemory {
     /// In bytes.
-    static let bytes: Int = {
+    package static let bytes: Int = {
         let machine: Int = sysconf(CInt(_SC_PHYS_PAGES)) * sysconf(CInt(_SC_PAGESIZE))
         let group: Int = limitOfControlGroups(reading: SmallFile.text) ?? .max
         // The event loops, the pool for snapshots, and Swift's own threads can each have one thread for each core.

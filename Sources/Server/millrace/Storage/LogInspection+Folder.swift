@@ -8,6 +8,7 @@ extension LogInspection {
         guard FileManager.default.fileExists(atPath: folder) else {
             throw StartFailure(.configuration, "there is no folder '\(folder)': check the path")
         }
+        try RestoreMark.checkIsAbsent(in: folder)
         if let files = try? FileManager.default.contentsOfDirectory(atPath: folder),
             !files.contains(where: { $0 == "identity" || $0.hasPrefix("segment-") })
         {

@@ -6,7 +6,6 @@ import MillraceCommandLineSupport
 import MillraceRuleFiles
 import MillraceServer
 import Raft
-import WriteAheadLog
 
 /// `millrace restore`: makes the data folder of a new cluster's first node.
 struct RestoreCommand: AsyncParsableCommand {
@@ -14,16 +13,17 @@ struct RestoreCommand: AsyncParsableCommand {
         commandName: "restore", abstract: "Create a new cluster with the rules and bucket usage of a backup.",
         discussion: """
             Makes the data folder of the new cluster's first node. Start this node with 'millrace serve', and add the \
-            others with 'millrace member add'.
+            others with 'millrace member add'. If the command fails, no node starts with the folder until you have \
+            run it again.
 
             The new cluster does not know what was admitted after the backup. So a key may be granted those tokens \
             a second time, and bills lack them. The command prints the backup's time. Stop the old cluster first.
             """)
 
-    @Argument(help: ArgumentHelp("The file of 'millrace backup'.", valueName: "file"))
+    @Argument(help: ArgumentHelp("The file of 'millrace backup', or - for the standard input.", valueName: "file"))
     var file: String
 
-    @Option(help: "The first node's number.")
+    @Option(help: "The number of the node that will use the folder. Only node 1 is restored.")
     var node: UInt32
 
     @Option(help: ArgumentHelp("Where the other nodes will reach it.", valueName: "host:port"))
@@ -35,22 +35,17 @@ struct RestoreCommand: AsyncParsableCommand {
     func run() async throws {
         try await withExitCodes {
             let member = ClusterMember(node: NodeID(node), address: try Address(address))
-            guard node > 0, member.address.port > 0 else {
-                throw StartFailure(.configuration, "a node's number and its port are at least 1")
-            }
-            let backup: Backup = try read()
-            // A new volume has this folder.
-            let names: [String] = (try? FileManager.default.contentsOfDirectory(atPath: data)) ?? []
-            guard names.allSatisfy({ $0 == "lost+found" }) else {
-                throw StartFailure(
-                    .configuration, "'\(data)' is not empty: name a new folder, so that nothing is lost")
-            }
+            try check(member)
+            // Reading may take long or fail, and a node must refuse the folder then, too.
+            let folder: RestoreFolder = try RestoreFolder(data)
+            let input: BackupInput = BackupInput(file: file)
+            let backup: Backup = try input.read()
             var random = SystemRandomNumberGenerator()
             let beginning: Backup.Beginning
             do { beginning = try backup.newCluster(random.next() | 1, of: member, disk: random.next() | 1) } catch {
-                throw StartFailure(.configuration, "\(file): \(error)")
+                throw StartFailure(.configuration, "cannot restore \(input.name): \(error)")
             }
-            try write(beginning.disk)
+            try folder.finish(with: beginning.disk, of: node)
             say(
                 "made \(data): start the node with 'millrace serve --node \(node) --cluster \(node)=\(member.address) --data "
                     + "\(data)' and your other settings. Then start the others with new folders, and add each with "
@@ -62,28 +57,18 @@ struct RestoreCommand: AsyncParsableCommand {
         }
     }
 
-    private func read() throws(StartFailure) -> Backup {
-        guard let bytes = try? Data(contentsOf: URL(filePath: file), options: .mappedIfSafe) else {
+    private func check(_ member: ClusterMember) throws(StartFailure) {
+        // Each restore makes a whole cluster, and two of them may never meet. So they cannot sort it out later.
+        guard node == 1 else {
             throw StartFailure(
                 .configuration,
-                "cannot read '\(file)': check the path. For a data folder, run 'millrace backup --from-data' first")
+                "only node 1 is restored, because each restore makes a cluster of its own that admits the whole limit. "
+                    + "Restore once, with --node 1. Then start the other nodes with new folders, and add each with "
+                    + "'millrace member add'")
         }
-        do { return try Backup(decoding: Array(bytes)) } catch {
-            throw StartFailure(.configuration, "\(file): \(error)")
-        }
-    }
-
-    private func write(_ state: PersistedState) throws {
-        var random = SystemRandomNumberGenerator()
-        do {
-            let disk = try FileDisk(path: data)
-            defer { disk.close() }
-            var (store, _) = try LogStore.open(
-                disk: disk, identity: DataIdentity(node: node, cluster: ""), newFolderID: random.next())
-            try store.write([LogBatch(number: 1, snapshot: state.snapshot, hardState: state.hardState)])
-            try store.close()
-        } catch {
-            throw StartFailure(.disk, "cannot write the data folder '\(data)': \(error)")
+        guard member.address.port > 0 else { throw StartFailure(.configuration, "a node's port is at least 1") }
+        guard file != "-" || isatty(STDIN_FILENO) == 0 else {
+            throw StartFailure(.usage, "a backup is not text: take the standard input from a file or a pipe")
         }
     }
 }
