@@ -19,7 +19,7 @@ enum LimitedResponse {
     static func addFields(
         of decision: MillraceClient.Decision, to headers: inout HTTPFields, status: HTTPResponse.Status
     ) {
-        addLists(of: decision, to: &headers)
+        addLists(of: decision, to: &headers, status: status)
         // The other fields can describe only one limit: the one that has refused, or else the one with fewer tokens.
         let theirs: Int? = headers[singleRemaining].flatMap { Int($0) }
         if let theirs, status == .tooManyRequests || theirs <= decision.remaining { return }
@@ -29,23 +29,34 @@ enum LimitedResponse {
         headers[singleReset] = "\(seconds(decision.resetAfter))"
     }
 
-    private static func addLists(of decision: MillraceClient.Decision, to headers: inout HTTPFields) {
-        // Both fields are lists. Another middleware, nearer to the route, may have put its own rule into them.
-        func add(_ item: String, to name: HTTPField.Name) {
-            headers[name] = headers[name].map { "\($0), \(item)" } ?? item
+    private static func addLists(
+        of decision: MillraceClient.Decision, to headers: inout HTTPFields, status: HTTPResponse.Status
+    ) {
+        // Both fields are lists. Another middleware, nearer to the route, may have put its own rule into them. If that
+        // is this rule too, its item stays unless the request has passed and fewer tokens are left here.
+        var policies = LimitItems(headers[policy])
+        var states = LimitItems(headers[limit])
+        defer {
+            headers[policy] = policies.text
+            headers[limit] = states.text
+        }
+        func add(_ name: String, terms: String, remaining: Int, seconds: Int64) {
+            let isNearer: Bool = status != .tooManyRequests && remaining < states.remaining(of: name) ?? .max
+            policies.add("\"\(name)\";\(terms)", named: name, replacing: isNearer)
+            states.add(item(name, remaining: remaining, seconds: seconds), named: name, replacing: isNearer)
         }
         guard let limits: [MillraceClient.LimitState] = decision.limits else {
             let wait: Duration = decision.isAllowed ? decision.timeUntilMore : decision.retryAfter ?? .seconds(1)
-            add("\"\(decision.rule)\";q=\(decision.limit)", to: policy)
-            return add(item(decision.rule, remaining: decision.remaining, seconds: seconds(wait)), to: limit)
+            return add(
+                decision.rule, terms: "q=\(decision.limit)", remaining: decision.remaining, seconds: seconds(wait))
         }
         let refusing: MillraceClient.LimitState? = refusingLimit(of: decision, among: limits)
         for state in limits where !state.hasUnlimitedOverage {
             let name: String = name(of: state, among: limits, rule: decision.rule)
             let remaining: Int = decision.isBlocked ? 0 : min(state.remaining, largestNumber)
             let retryAfter: Int64? = decision.isBlocked || state == refusing ? retryAfter(of: decision) : nil
-            add("\"\(name)\";q=\(min(state.limit, largestNumber));w=\(max(1, seconds(state.window)))", to: policy)
-            add(item(name, remaining: remaining, seconds: retryAfter ?? seconds(state.timeUntilMore)), to: limit)
+            let terms: String = "q=\(min(state.limit, largestNumber));w=\(max(1, seconds(state.window)))"
+            add(name, terms: terms, remaining: remaining, seconds: retryAfter ?? seconds(state.timeUntilMore))
         }
     }
 
