@@ -129,7 +129,7 @@ struct RuleFollowingTests {
                 for key in Self.keys.map({ Array($0.utf8) }) {
                     let id: BucketID = Self.hash.bucket(rule: rule, key: key.span.bytes, identity: (0, 0), tau: 0).1
                     let rates: [[BucketTerms?]] = [own, anew].map { rules in
-                        [.none, PlanID(name: "pro")].map { rules.rate(of: id, writtenIn: tag, plan: $0)?.terms }
+                        [PlanID.none, PlanID(name: "pro")].map { rules.rate(of: id, writtenIn: tag, plan: $0)?.terms }
                     }
                     #expect(rates[0] == rates[1])
                 }
