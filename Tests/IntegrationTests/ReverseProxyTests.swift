@@ -33,8 +33,9 @@ extension SystemTests {
             defer { app.destroy() }
             let (admin, web) = (try TokenTests.newToken("admin", "admin"), try TokenTests.newToken("web", "decide"))
             let tokens = try folder.write("tokens", admin.line + web.line)
-            try ClusterHarness.run(nodes: 3, with: ["--tokens", tokens], prepare: { $0.token = admin.secret }) {
-                cluster in
+            // The visitors have other loopback addresses, and must not pass for proxies.
+            let arguments: [String] = ["--tokens", tokens, "--trusted-proxies", "127.0.0.1"]
+            try ClusterHarness.run(nodes: 3, with: arguments, prepare: { $0.token = admin.secret }) { cluster in
                 try setKey(#""address""#, in: cluster)
                 let proxies = try ReverseProxy.Kind.allCases.map {
                     try ReverseProxy(

@@ -53,7 +53,8 @@ extension SystemTests {
             let answers: [HTTPAnswer] = try (0..<5).map { _ in try ask(proxy, as: "\(proxy)") }
             #expect(answers.map(\.status) == [200, 200, 200, 429, 429], "\(proxy)\n\(proxy.log)")
             #expect(try billed("\(proxy)", node) == 3, "\(proxy)")
-            #expect(answers[4].headers["retry-after"] != nil, "\(proxy)")
+            // Traefik's error pages replace the header fields too.
+            #expect(proxy.kind == .traefik || answers[4].headers["retry-after"] != nil, "\(proxy)")
             guard proxy.kind != .ingressNginx else { return }
             #expect(answers.allSatisfy { $0.headers["x-site"] == "kept" }, "\(proxy)")
             // For Caddy, a refusal is an answer and no error.

@@ -96,8 +96,8 @@ final class ReverseProxy: CustomStringConvertible {
         case .caddy, .debianCaddy:
             add(1, 2, after: "vars rule web")
             add(3, after: "transport http {")
-            text.replace(":8000 {", with: ":8000 {\nhandle_errors {\nrespond page {http.error.status_code}\n}")
             add(4, after: ":8000 {")
+            text.replace("# Move the contents of your own handle_errors here.", with: "respond page {err.status_code}")
             // The site's own authentication: one that refuses, and one that is down.
             text.replace(
                 "request_header -X-Plan",
