@@ -3,8 +3,8 @@ package import NIOCore
 
 /// Gives the connections of one event loop their turns at the input that they have already read.
 ///
-/// A loop reads its sockets only when it has no task left. So if the turns never end, they pause now and then. Otherwise
-/// a new request would wait until all busy connections have used up their input.
+/// A loop reads its sockets only when it has no task left. So if the turns never end, they pause now and then.
+/// Otherwise a new request would wait until all busy connections have used up their input.
 ///
 /// `@unchecked Sendable`: it is only used on its event loop.
 final class LoopTurns: @unchecked Sendable {

@@ -4,8 +4,8 @@ import MillraceLimiterCore
 /// The automatic ids whose undos at this node have found no call.
 ///
 /// Such an undo leaves a *bar* in the log, which keeps a late copy of its call out for an hour. Behind a proxy, clients
-/// undo slow refusals too, so a refused flood would fill the memory for ids with bars. Therefore a node's bars have only
-/// a small part of that memory. Beyond it, the rule that has the most loses its oldest.
+/// undo slow refusals too, so a refused flood would fill the memory for ids with bars. Therefore a node's bars have
+/// only a small part of that memory. Beyond it, the rule that has the most loses its oldest.
 struct UndoBars {
     /// By the hash of their rule, oldest first. Some may have expired, and releasing those does no harm.
     private var ids: [UInt64: ArraySlice<IdempotencyKey>] = [:]
