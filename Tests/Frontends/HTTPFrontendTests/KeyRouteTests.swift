@@ -65,6 +65,8 @@ import Testing
         try await Bench.run { (bench) async throws in
             let rule: String = #"{"quota":"1/day","key":{"secret":true}}"#
             #expect(try await bench.call("PUT", "/v1/rules/paid", rule).status == 200)
+            // A node's rules are sorted.
+            bench.control.state.withLock { $0.rules.sort { $0.rule.name < $1.rule.name } }
             for path in [
                 "/v1/key?rule=paid&key=", "/v1/key/usage?rule=paid&key=", "/v1/rules/paid/keys/",
                 "/v1/keys/history?rule=paid&key=", "/v1/events?rule=paid&key=",
