@@ -183,7 +183,8 @@ def test_an_outage_refuses_new_calls_and_bills_a_stream_later(
 
 def test_a_proxy_bills_its_open_streams_before_kubernetes_would_kill_it(gateway: Gateway, books: Books) -> None:
     silent = Chat(gateway, Script(end="reject"), Script(7, "stall"), stream=True).read(7)
-    endless = Chat(gateway, Script(900, "stall", pause=0.2), stream=True).read(1)
+    # LiteLLM itself ends a stream after 100 equal chunks.
+    endless = Chat(gateway, Script(99, "stall", pause=0.5), stream=True).read(1)
     short = Chat(gateway, Script(7, gate=(short_gate := threading.Event())), stream=True).read(7)
     late = Chat(gateway, Script(7, gate=(late_gate := threading.Event())))
     eventually(lambda: late.large.request)
