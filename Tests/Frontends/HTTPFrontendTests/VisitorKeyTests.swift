@@ -62,13 +62,25 @@ struct VisitorKeyTests {
 
     @Test(arguments: [
         "Bearer a", "Basic a b", "bearer a", "BEARER a", "Bearer  a", "Bearer\ta", " Bearer a", "Bearer a,b",
+        "ApiKey a", "Api-Key a",
     ])
     func anOperatorMustSpellAKeyAsItCounts(value: String) throws {
         for name in ["Authorization", "X-Api-Key"] {
             let counted: String = try key(.header(name), [(name, value)])
             #expect(KeySpelling.fault(of: Array(counted.utf8), from: .header(name)) == nil)
-            #expect((KeySpelling.fault(of: Array(value.utf8), from: .header(name)) == nil) == (counted == value))
+            let advice = "write \(KeyText.text(of: KeyFingerprint.name(of: Array(counted.utf8))))."
+            let fault = KeySpelling.fault(of: Array(value.utf8), from: .header(name))
+            #expect(counted == value ? fault == nil : fault?.contains(advice) == true)
         }
+    }
+
+    @Test(arguments: ["sk_1\r", "sk_1\n", "sk_1\r\n", "sk_1 ", "X-Api-Key: sk_1", "x-api-key:sk_1", "Bearer sk_1"])
+    func whatIsCopiedWithAKeyIsRefused(text: String) {
+        let (key, meant) = (Array(text.utf8), KeyFingerprint.name(of: Array("sk_1".utf8)))
+        let fault = KeySpelling.fault(of: key, from: .header("X-Api-Key")) ?? KeySpelling.fault(of: key) { $0 == meant }
+        #expect(fault?.contains("write \(KeyText.text(of: meant)).") == true && fault?.contains("sk_1") == false)
+        #expect(KeySpelling.fault(of: key) { _ in false } == nil)
+        #expect((KeySpelling.fault(of: key, from: .address) != nil) == (text.last?.isNewline == true))
     }
 
     @Test func networksAreReadAndWritten() throws {

@@ -16,8 +16,23 @@ package enum KeySpelling {
         if let meant = fingerprint(withDigits: key), isKnown(meant) {
             return refusal(of: key, for: "the key is the hash of a known key: write \(KeyText.text(of: meant))")
         }
-        guard isKnown(KeyFingerprint.name(of: "Bearer ".utf8 + key)) else { return nil }
-        return refusal(of: key, for: "the key is known only with its scheme: write 'Bearer KEY'")
+        if isKnown(KeyFingerprint.name(of: "Bearer ".utf8 + key)) {
+            return refusal(of: key, for: "the key is known only with its scheme: write 'Bearer KEY'")
+        }
+        // As when a scheme or a header's name is copied with it.
+        let words: [ArraySlice<UInt8>] = key.split(maxSplits: 2, whereSeparator: isBlank)
+        let ends: [[UInt8]] = words.map { KeyFingerprint.name(of: Array(trimmed(key[$0.startIndex...]))) }
+        return ends.first(where: isKnown).flatMap {
+            refusal(of: key, for: "only a part of the text is a known key: write \(KeyText.text(of: $0))")
+        }
+    }
+
+    /// One spelling, such as `Bearer abc`, for all values of `Authorization` that HTTP takes for the same.
+    package static func withUsualScheme(_ value: [UInt8]) -> [UInt8] {
+        guard let gap = value.firstIndex(where: isBlank), gap > 0 else { return value }
+        var spelled: [UInt8] = value[..<gap].map(lowercased)
+        if (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(spelled[0]) { spelled[0] &= ~0x20 }
+        return spelled + [UInt8(ascii: " ")] + trimmed(value[gap...])
     }
 
     private static func mistake(in key: [UInt8], from source: KeySource) -> String? {
@@ -27,12 +42,22 @@ package enum KeySpelling {
             return "a fingerprint is 'sha256:' and the first 32 digits of the hash, in lower case"
                 + (meant.map { ": write " + KeyText.text(of: $0) } ?? "")
         }
-        guard case .header(let name) = source else { return nil }
-        if text.count < key.count || key.last.map(isBlank) == true || key.contains(UInt8(ascii: ",")) {
-            return "a key from \(name) ends before the first comma, and has no blanks around it: write only that part"
+        guard case .header(let name) = source else {
+            guard key.last.map(isLineEnd) == true else { return nil }
+            return "the key ends with a line break: write it without"
         }
-        guard source.hasScheme, !hasUsualScheme(key) else { return nil }
-        return "a key from \(name) is a capitalised scheme, one space and the credential: write 'Bearer KEY'"
+        let label: [UInt8] = Array((name.lowercased() + ":").utf8)
+        let field: ArraySlice<UInt8> =
+            text.lazy.map(lowercased).starts(with: label) ? text.dropFirst(label.count) : text
+        let value: [UInt8] = Array(trimmed(field.prefix { $0 != UInt8(ascii: ",") }))
+        let counted: [UInt8] = source.hasScheme ? withUsualScheme(value) : value
+        if counted != key {
+            return "a key from \(name) is its value up to the first comma, without blanks or line breaks around it"
+                + (source.hasScheme ? ", and only its scheme's first letter is a capital, as in 'Apikey KEY'" : "")
+                + ": write " + KeyText.text(of: KeyFingerprint.name(of: counted))
+        }
+        guard source.hasScheme, !key.contains(where: isBlank) else { return nil }
+        return "a key from \(name) is a scheme, one space and the credential: write 'Bearer KEY'"
     }
 
     /// Nil for the keys that need no fingerprint, since those name themselves.
@@ -48,15 +73,17 @@ package enum KeySpelling {
         return KeyFingerprint.isFingerprint(name) ? name : nil
     }
 
-    /// Whether it is spelt like `Bearer abc`, as the nodes spell a visitor's `Authorization`.
-    private static func hasUsualScheme(_ key: [UInt8]) -> Bool {
-        guard let gap = key.firstIndex(where: isBlank), gap > 0, gap + 1 < key.count else { return false }
-        return key[gap] == UInt8(ascii: " ") && !isBlank(key[gap + 1])
-            && !(UInt8(ascii: "a")...UInt8(ascii: "z")).contains(key[0])
-            && key[1..<gap].allSatisfy { lowercased($0) == $0 }
+    private static func trimmed(_ text: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
+        var rest: ArraySlice<UInt8> = text.drop(while: isBlank)
+        while rest.last.map(isBlank) == true { rest.removeLast() }
+        return rest
     }
 
-    private static func isBlank(_ byte: UInt8) -> Bool { byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") }
+    private static func isBlank(_ byte: UInt8) -> Bool {
+        byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") || isLineEnd(byte)
+    }
+
+    private static func isLineEnd(_ byte: UInt8) -> Bool { byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") }
 
     private static func lowercased(_ byte: UInt8) -> UInt8 {
         (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(byte) ? byte | 0x20 : byte

@@ -66,7 +66,7 @@ struct Visitor {
         if first.starts(with: Visitor.addressPrefix.utf8) || isSecret && KeyFingerprint.isFingerprint(first) {
             return Array("header:".utf8) + first
         }
-        return name.lowercased() == "authorization" ? Visitor.credentials(first) : Array(first)
+        return source.hasScheme ? KeySpelling.withUsualScheme(Array(first)) : Array(first)
     }
 
     /// Whether the field with the key has several different values. The application might read any of them.
@@ -121,17 +121,6 @@ struct Visitor {
         }
         return SocketAddress(literal: host)
             ?? host.lastIndex(of: UInt8(ascii: ":")).flatMap { SocketAddress(literal: host[..<$0]) }
-    }
-
-    /// One spelling, such as `Bearer abc`, for all values of `Authorization` that HTTP takes for the same.
-    private static func credentials(_ value: Substring.UTF8View) -> [UInt8] {
-        let scheme = value.prefix { !$0.isBlank }
-        guard scheme.endIndex < value.endIndex else { return Array(value) }
-        let spelled = scheme.enumerated().map { i, byte -> UInt8 in
-            guard (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 0x20) else { return byte }
-            return i == 0 ? byte & ~0x20 : byte | 0x20
-        }
-        return spelled + [UInt8(ascii: " ")] + value[scheme.endIndex...].trimmed
     }
 }
 

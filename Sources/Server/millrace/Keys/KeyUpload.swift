@@ -26,10 +26,10 @@ struct KeyUpload {
         defer { progress.end() }
         for batch in table.batches {
             do { try await store(batch) } catch  where batch.startIndex > 0 {
-                let line: Int = table.rows[batch.startIndex].line
+                let (first, last): (Int, Int) = (batch[batch.startIndex].line, batch[batch.endIndex - 1].line)
                 throw StartFailure(
                     .failed,
-                    "\(error)\n  the rows before line \(line) are stored: load the file again"
+                    "lines \(first) to \(last): \(error)\n  the rows before line \(first) are stored: load the file again"
                         + (id.map { " with --id '\($0.visible)'" } ?? ""))
             }
             progress.advance(by: batch.count)
