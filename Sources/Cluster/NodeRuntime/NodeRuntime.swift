@@ -234,7 +234,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Lets in what has waited, but drops the calls of those who have gone meanwhile.
     private mutating func openDoors(now: ClockTime) {
         for step in doors.open(backlogs(now: now), hasLeader: replica.raft.leader != nil, now: now) {
-            guard case .enter(.calls(let requests, let sink)) = step else {
+            guard case .enter(.calls(let requests, let sink)) = step, requests.contains(where: \.isAbandoned) else {
                 perform(step, now: now)
                 continue
             }

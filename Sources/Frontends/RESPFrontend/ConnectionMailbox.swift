@@ -19,8 +19,8 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
 
     /// Beyond so many requests at the runtime, each connection may have only a few there. The rest of a flood stays in
     /// its sockets, where it costs nothing, and needs no refusals.
-    static let crowd: Int = 8_192
-    static let fewRequests: Int = 16
+    static let crowd: Int = 2_048
+    static let fewRequests: Int = 32
     /// How long a reply waits at most for the later ones of its pipeline.
     static let maximumHold: TimeAmount = .milliseconds(10)
 

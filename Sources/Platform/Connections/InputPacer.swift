@@ -26,6 +26,8 @@ public final class InputPacer: ChannelDuplexHandler {
 
     /// A buffer of about this size is not worth a copy.
     private static let smallBytes = 1 << 10
+    /// Input of this length waits for its turn. So a connection with a few calls gets ahead of those with a flood of them.
+    private static let promptBytes: Int = 1 << 10
 
     public init(for reader: any PacedReader, budget: BufferBudget) {
         (self.reader, self.budget) = (reader, budget)
@@ -50,12 +52,16 @@ public final class InputPacer: ChannelDuplexHandler {
     }
 
     public func channelReadComplete(context: ChannelHandlerContext) {
+        if hasPortion, isWanted, input?.readableBytes ?? 0 >= Self.promptBytes { awaitTurn(context) }
         if isScheduled { claimMemory(context) } else { passPortion(context) }
     }
 
     public func read(context: ChannelHandlerContext) {
         isWanted = true
-        guard hasPortion else { return context.read() }
+        if hasPortion { awaitTurn(context) } else { context.read() }
+    }
+
+    private func awaitTurn(_ context: ChannelHandlerContext) {
         guard !isScheduled else { return }
         isScheduled = true
         budget.turns(on: context.eventLoop).add { [self] in

@@ -1,4 +1,3 @@
-import MillraceLimiterCore
 package import NIOCore
 
 /// Gives the connections of one event loop their turns at the input that they have already read.
@@ -9,7 +8,7 @@ package import NIOCore
 /// `@unchecked Sendable`: it is only used on its event loop.
 final class LoopTurns: @unchecked Sendable {
     private let loop: any EventLoop
-    private var waiting: [() -> Void] = []
+    private var waiting: CircularBuffer<() -> Void> = CircularBuffer()
     private var isScheduled: Bool = false
 
     private static let longestRun: TimeAmount = .milliseconds(20)
@@ -26,17 +25,26 @@ final class LoopTurns: @unchecked Sendable {
     }
 
     private func run(since start: NIODeadline) {
-        for turn in waiting.takeAll() { turn() }
+        for _ in 0..<waiting.count {
+            waiting.removeFirst()()
+            if !waiting.isEmpty, loop.now - start > LoopTurns.longestRun {
+                return loop.afterReadingSockets { self.run(since: self.loop.now) }
+            }
+        }
         isScheduled = !waiting.isEmpty
-        guard isScheduled else { return }
-        guard loop.now - start > LoopTurns.longestRun else { return loop.execute { self.run(since: start) } }
-        loop.afterReadingSockets { self.run(since: self.loop.now) }
+        if isScheduled { loop.execute { self.run(since: start) } }
     }
 }
 
 extension EventLoop {
     /// Runs `work` once the loop has done its present tasks, and has had a moment without any.
+    ///
+    /// A timer that falls due during other tasks runs right after them. So it is set only when no task is ahead.
     package func afterReadingSockets(_ work: @escaping @Sendable () -> Void) {
-        execute { self.scheduleTask(in: .milliseconds(1), work) }
+        let start: NIODeadline = now
+        execute {
+            guard self.now - start < .microseconds(200) else { return self.afterReadingSockets(work) }
+            self.scheduleTask(in: .milliseconds(1), work)
+        }
     }
 }

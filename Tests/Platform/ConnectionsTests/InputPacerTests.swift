@@ -43,6 +43,20 @@ import Testing
         #expect(reader.seen == ["ab", "cd", "ef", "inputClosed"] && budget.heldBytes == 0)
     }
 
+    @Test func shortInputGetsAheadOfLongInput() throws {
+        let (flooded, quiet, loop, budget) = (Reader(), Reader(), EmbeddedEventLoop(), BufferBudget())
+        let channels = [flooded, quiet].map {
+            EmbeddedChannel(handlers: [InputPacer(for: $0, budget: budget), $0], loop: loop)
+        }
+        for (channel, length) in zip(channels, [2_000, 2]) {
+            channel.pipeline.fireChannelRead(ByteBuffer(repeating: UInt8(ascii: "a"), count: length))
+            channel.pipeline.fireChannelReadComplete()
+        }
+        #expect(flooded.seen == [] && quiet.seen == ["aa"])
+        loop.run()
+        #expect(flooded.seen == ["aa"])
+    }
+
     @Test func inputBeyondTheBudgetEndsTheConnection() throws {
         let reader = Reader()
         let channel = try connect(reader)

@@ -31,8 +31,8 @@ final class BatchDoor: Sendable {
 
     private let state = Mutex(State())
 
-    /// The usual number of bytes in progress, which are about 5,000 calls, and the number of those that may wait.
-    static let window: Int = 512 << 10
+    /// The usual number of bytes in progress, which are 1,000 to 4,000 calls, and the number of those that may wait.
+    static let window: Int = 128 << 10
     static let capacity: Int = 32 << 20
     /// In nanoseconds.
     static let timeout: Int64 = 1_000_000_000
