@@ -242,3 +242,17 @@ test("an overload ends a known outage", async (t) => {
   await sleep(1_100);
   assert.equal((await visit()).status, 503);
 });
+
+test("failOpen waits for a node that takes a second to say that it is overloaded", async (t) => {
+  const { client } = await setUp(t, () => sleep(1_000).then(() => overloaded));
+  assert.equal((await visitorOf(client)()).status, 503);
+});
+
+test("the rules take turns at the places", async (t) => {
+  const { cluster, client } = await setUp(t, () => allowed(), { maxInFlight: 1 });
+  await Promise.all([...many(20, (i) => client.acquire("api", `${i}`)), client.acquire("quiet", "q")]);
+  assert.deepEqual(
+    cluster.calls.slice(0, 5).map((call) => call.body.key),
+    ["0", "1", "q", "2", "3"],
+  );
+});

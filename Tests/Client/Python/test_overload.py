@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
@@ -291,3 +292,20 @@ def test_an_overload_ends_a_known_outage(connect, mock, outage, overload, monkey
     assert failure() is Unavailable
     mock.answers = [lambda request: overload(request) if request.body["cost"] else OVERLOADED]
     eventually(lambda: failure() is ClusterOverloaded, within=20)
+
+
+def test_fail_open_waits_for_a_node_that_takes_long_to_say_that_it_is_overloaded(web, mock):  # noqa: F811
+    mock.answers = [lambda _: time.sleep(0.75) or OVERLOADED]
+    app = web.middleware(web.app(), web.client(mock.addresses[0]), rule="api", proxies=0, fail_open=True)
+    assert web.call(app).status == 503
+
+
+def test_the_rules_take_turns_at_the_places(mock):
+    async def call():
+        async with AsyncClient(mock.addresses, max_in_flight=1, **PATIENT) as limiter:
+            await asyncio.gather(*(limiter.acquire("api", str(i)) for i in range(20)), limiter.acquire("quiet", "q"))
+
+    keys = []
+    mock.answers = [lambda request: keys.append(request.body["key"]) or ALLOWED]
+    asyncio.run(call())
+    assert keys[:5] == ["0", "1", "q", "2", "3"]

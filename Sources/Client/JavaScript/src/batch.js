@@ -1,6 +1,6 @@
 // The form of `POST /v1/batch`.
 /** @import { Invocation, Reply } from "./requests.js" */
-import { subjectOf } from "./overload.js";
+import { subjectOf } from "./requests.js";
 import { isFull, isOverload, problemIn } from "./verdicts.js";
 
 const VERBS = new Map(["acquire", "reserve", "charge", "undo"].map((verb) => [`/v1/${verb}`, `{"do":"${verb}"`]));

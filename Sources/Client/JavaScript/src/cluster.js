@@ -25,6 +25,8 @@ const FIRST_PAUSE_MS = 50;
 /** Jitter takes up to half of it away. So the throttle never holds back the repeat of a rule's only call. */
 const FIRST_BACK_OFF_MS = 2 * TRIAL_MS;
 const LONGEST_PAUSE_MS = 1_000;
+/** An overloaded node may take so long to say so. After a shorter attempt, a flood would look like an outage. */
+const REFUSAL_MS = 1_200;
 /** Nodes let no call wait longer than this. */
 const HOUR_MS = 3_600_000;
 /** Joined calls need no connection each, so by default they have more places. */
@@ -160,7 +162,7 @@ export class Cluster {
         performance.now() - strain.decidedAt < timeoutMs &&
         performance.now() - began < PATIENT_WAITS * timeoutMs;
       const leftMs = Math.max(FIRST_PAUSE_MS, this.#lastStart(call, timeoutMs, began) - performance.now());
-      if (!(await strain.places.wait(call.lane === "first", leftMs, waitsAgain, call.signal))) throw overloaded(call);
+      if (!(await strain.places.wait(call, leftMs, waitsAgain))) throw overloaded(call);
       if (isPatient) began = performance.now();
     }
     try {
@@ -195,7 +197,8 @@ export class Cluster {
    * @type {(call: Invocation, timeoutMs: number) => number}
    */
   #attemptMs({ large, backsOff }, timeoutMs) {
-    return Math.min(large ? HOUR_MS : this.#attemptTimeoutMs, timeoutMs / (backsOff ? 2 : 3));
+    const partMs = Math.max(timeoutMs / (backsOff ? 2 : 3), timeoutMs >= 1.5 * REFUSAL_MS ? REFUSAL_MS : 0);
+    return Math.min(large ? HOUR_MS : this.#attemptTimeoutMs, partMs);
   }
 
   /** @type {(call: Invocation) => boolean} */
@@ -237,12 +240,13 @@ export class Cluster {
 
   /**
    * No call waits in a batch. Returns the answer if an ordinary request would get it too.
-   * @type {(call: Call, answer: Answer, timeoutMs: number) => Answer | undefined}
+   * @type {(call: Invocation, answer: Answer, timeoutMs: number) => Answer | undefined}
    */
-  #noteDelay({ delayingRule, waitMs }, answer, timeoutMs) {
+  #noteDelay(call, answer, timeoutMs) {
+    const { delayingRule, waitMs } = call;
     if (delayingRule === undefined || waitMs !== undefined) return undefined;
     this.#delaying.set(delayingRule, performance.now() + DELAY_MEMORY_MS);
-    return answer.body.delayMs > patienceMs(Math.min(this.#attemptTimeoutMs, timeoutMs / 3)) ? answer : undefined;
+    return answer.body.delayMs > patienceMs(this.#attemptMs(call, timeoutMs)) ? answer : undefined;
   }
 
   /** @type {(call: Call) => boolean} */
@@ -279,7 +283,7 @@ export class Cluster {
       return true;
     };
     const leftMs = since === undefined ? timeoutMs : Math.max(1, this.#lastStart(call, timeoutMs, since) - began);
-    if (await places.wait(call.lane === "first", leftMs, waitsAgain, call.signal)) return;
+    if (await places.wait(call, leftMs, waitsAgain)) return;
     if (since !== undefined) throw overloaded(call);
     this.#failIfAway(call);
     const problem = `the call was not sent: others took all places for ${Math.round(waits * timeoutMs)} ms`;

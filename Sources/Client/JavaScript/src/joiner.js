@@ -4,8 +4,7 @@
 /** @import { Transport } from "./transport.js" */
 import { batchOf, isFailure, repliesIn } from "./batch.js";
 import { nodeModule } from "./connections.js";
-import { subjectOf } from "./overload.js";
-import { instant, isFromProxy, requestTo, sendAlone } from "./requests.js";
+import { instant, isFromProxy, requestTo, sendAlone, subjectOf } from "./requests.js";
 import { afterAttentiveMs, onAbort } from "./signals.js";
 import { isOverload, parseObject } from "./verdicts.js";
 

@@ -1,6 +1,7 @@
 /** @import { Call } from "./cluster.js" */
 /** @import { Invocation } from "./requests.js" */
 import { Places } from "./places.js";
+import { subjectOf } from "./requests.js";
 
 /** A rule counts as overloaded for this long after a node has last said so. */
 const MEMORY_MS = 500;
@@ -90,10 +91,3 @@ export class Throttle {
     strain.decidedAt = performance.now();
   }
 }
-
-/**
- * The rules whose overload concerns a call. There are none for calls that nodes always take, such as commits.
- * @type {(call: Call) => string | undefined}
- */
-export const subjectOf = ({ permits, path, body }) =>
-  path === "/v1/slots" ? Reflect.get(body ?? {}, "rule") : permits?.map((permit) => permit.rule).join();

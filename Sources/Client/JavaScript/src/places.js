@@ -1,3 +1,5 @@
+/** @import { Invocation } from "./requests.js" */
+import { subjectOf } from "./requests.js";
 import { onAbort } from "./signals.js";
 
 /** A longer timer would fire at once. */
@@ -23,7 +25,11 @@ class Queue {
 export class Places {
   #free;
   #urgent = new Queue();
-  #others = new Queue();
+  /**
+   * The other calls, by their rules. The queues take turns, so that one rule's burst holds up no other rule.
+   * @type {Map<string | undefined, Queue>}
+   */
+  #others = new Map();
 
   /** @param {number} count */
   constructor(count) {
@@ -39,14 +45,14 @@ export class Places {
 
   /**
    * For a call that has found no place free. Whether it has got one in time.
-   * @param {boolean} isUrgent
+   * @param {Invocation} call
    * @param {number} timeoutMs
    * @param {() => boolean} waitsAgain Is asked each time that `timeoutMs` has passed.
-   * @param {AbortSignal | undefined} signal
    * @returns {Promise<boolean>}
    */
-  wait(isUrgent, timeoutMs, waitsAgain, signal) {
-    const { waiting } = isUrgent ? this.#urgent : this.#others;
+  wait(call, timeoutMs, waitsAgain) {
+    const { signal } = call;
+    const { waiting } = call.lane === "first" ? this.#urgent : this.#queueOf(subjectOf(call));
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => leave(() => reject(signal?.reason)));
       const timer = setInterval(
@@ -66,8 +72,26 @@ export class Places {
   }
 
   giveBack() {
-    const enter = this.#urgent.next() ?? this.#others.next();
+    const enter = this.#urgent.next() ?? this.#nextInTurn();
     if (enter) enter();
     else this.#free++;
+  }
+
+  /** @type {(subject: string | undefined) => Queue} */
+  #queueOf(subject) {
+    const queue = this.#others.get(subject) ?? new Queue();
+    this.#others.set(subject, queue);
+    return queue;
+  }
+
+  #nextInTurn() {
+    for (const [subject, queue] of this.#others) {
+      this.#others.delete(subject);
+      const enter = queue.next();
+      if (!enter) continue;
+      this.#others.set(subject, queue);
+      return enter;
+    }
+    return undefined;
   }
 }

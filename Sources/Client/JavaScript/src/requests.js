@@ -92,3 +92,10 @@ export function requestTo(node, method, path, text) {
   if (node.health === Health.notReady) headers.Connection = "close";
   return { method, path, headers, body: text ? utf8(text) : undefined };
 }
+
+/**
+ * The rules whose overload concerns a call. There are none for calls that nodes always take, such as commits.
+ * @type {(call: Call) => string | undefined}
+ */
+export const subjectOf = ({ permits, path, body }) =>
+  path === "/v1/slots" ? Reflect.get(body ?? {}, "rule") : permits?.map((permit) => permit.rule).join();

@@ -157,7 +157,7 @@ async def _await_place(
 
     timer = loop.call_later(step.timeout, time_out)
     try:
-        places.join(caller, wake, step.goes_first)
+        places.join(caller, wake, step.goes_first, step.subject)
         await turn
     finally:
         timer.cancel()

@@ -96,7 +96,7 @@ class Driver:
 
 def _await_place(places: Places, caller: int, step: AwaitPlace) -> GiveBack | None:
     turn = threading.Event()
-    places.join(caller, turn.set, step.goes_first)
+    places.join(caller, turn.set, step.goes_first, step.subject)
     while not turn.wait(step.timeout) and step.waits_on():
         pass
     return places.leave(caller)

@@ -22,6 +22,8 @@ FIRST_PAUSE = 0.05
 FIRST_BACK_OFF = 2 * TRIAL_SECONDS
 """Jitter takes up to half of it away. So the throttle never holds back the repeat of a rule's only call."""
 LONGEST_PAUSE = 1.0
+REFUSAL_SECONDS = 1.2
+"""An overloaded node may take so long to say so. After a shorter attempt, a flood would look like an outage."""
 PROBE_INTERVAL = 1.0
 OUTAGE_WATCH_SECONDS = 60
 """For how long the client looks for the end of an outage while no call asks about it."""
@@ -117,7 +119,7 @@ class Cluster:
             return _is_patient(call, timeout) and is_moving and now() - began < LONGEST_QUEUE_SECONDS
 
         left = max(FIRST_PAUSE, self._last_start(call, timeout, began) - now())
-        give_back: GiveBack | None = yield AwaitPlace(left, call.lane == Lane.FIRST, place, waits_on)
+        give_back: GiveBack | None = yield AwaitPlace(left, call.lane == Lane.FIRST, call.subject(), place, waits_on)
         if give_back is None:
             raise _overloaded(call)
         return give_back
@@ -129,6 +131,8 @@ class Cluster:
     def _patience(self, call: Call, timeout: float) -> float:
         """An attempt's time. A silent node must leave time for the others, but an overloaded one is only slow."""
         part = timeout / 2 if call.backs_off else timeout / 3
+        if timeout >= 1.5 * REFUSAL_SECONDS:
+            part = max(part, REFUSAL_SECONDS)
         return part if call.is_large or part < self._attempt_timeout else self._attempt_timeout
 
     def _route(self, call: Call, timeout: float, only: Node | None, since: float | None) -> Steps[Answer]:
@@ -169,7 +173,7 @@ class Cluster:
         if call.wait is not None:
             return None
         self._delaying[_rule_of(call)] = now() + DELAY_MEMORY_SECONDS
-        return answer if answer.body["delayMs"] > patience_ms(min(self._attempt_timeout, timeout / 3)) else None
+        return answer if answer.body["delayMs"] > patience_ms(self._patience(call, timeout)) else None
 
     def _is_delayed(self, call: Call) -> bool:
         return call.may_be_delayed and call.wait is None and now() < self._delaying.get(_rule_of(call), -math.inf)
@@ -182,7 +186,7 @@ class Cluster:
             return is_patient and now() - self._decided_at < timeout and now() - began < LONGEST_QUEUE_SECONDS
 
         left = timeout if since is None else max(0, self._last_start(call, timeout, since) - began)
-        give_back: GiveBack | None = yield AwaitPlace(left, call.lane == Lane.FIRST, place, waits_on)
+        give_back: GiveBack | None = yield AwaitPlace(left, call.lane == Lane.FIRST, call.subject(), place, waits_on)
         if give_back is not None:
             return give_back
         if since is not None:

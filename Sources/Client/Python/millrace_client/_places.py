@@ -39,7 +39,7 @@ class Bound:
 
 
 class Places:
-    """A semaphore that serves its callers in order, for threads and for tasks.
+    """A semaphore that serves each rule's callers in order, and the rules in turn, for threads and for tasks.
 
     It knows its callers by a number. So one that an exception has interrupted at any line can `give_back` again.
     The queues hold only callers who are waiting right now, and each of them leaves at its timeout.
@@ -49,7 +49,8 @@ class Places:
         self._count = count
         self._holders: set[int] = set()
         self._first: OrderedDict[int, Wake] = OrderedDict()
-        self._others: OrderedDict[int, Wake] = OrderedDict()
+        self._lines: OrderedDict[Subject | None, OrderedDict[int, Wake]] = OrderedDict()
+        self._subjects: dict[int, Subject | None] = {}
         # The garbage collector may end an abandoned call, which gives its place back, while this is held.
         self._lock = threading.RLock()
 
@@ -61,36 +62,52 @@ class Places:
             self._holders.add(caller)
             return partial(self.give_back, caller)
 
-    def join(self, caller: int, wake: Wake, goes_first: bool) -> None:
+    def join(self, caller: int, wake: Wake, goes_first: bool, subject: Subject | None) -> None:
         """Calls `wake` once the caller has a place. The caller must `leave` or `give_back` in any case."""
         with self._lock:
-            (self._first if goes_first else self._others)[caller] = wake
+            self._subjects[caller] = subject
+            line = self._first if goes_first else self._lines.get(subject) or OrderedDict()
+            line[caller] = wake
+            if not goes_first:
+                self._lines[subject] = line
             self._serve()
 
     def leave(self, caller: int) -> GiveBack | None:
         """Leaves the queue. The result is None unless the caller has a place."""
         with self._lock:
             self._first.pop(caller, None)
-            self._others.pop(caller, None)
+            if line := self._lines.get(self._subjects.get(caller)):
+                line.pop(caller, None)
+            self._subjects.pop(caller, None)
             return partial(self.give_back, caller) if caller in self._holders else None
 
     def give_back(self, caller: int) -> None:
         """Gives up whatever the caller has: a place, a position in the queue, or nothing."""
         with self._lock:
             self._holders.discard(caller)
-            if self._first or self._others:
+            if self._subjects:
                 self.leave(caller)
                 self._serve()
 
     def _serve(self) -> None:
-        while queue := self._first or self._others:
+        while queue := self._first or self._next_line():
             caller = next(iter(queue))
             if caller not in self._holders and len(self._holders) >= self._count:
                 return
             self._holders.add(caller)
+            if queue is not self._first and (subject := self._subjects.get(caller)) in self._lines:
+                self._lines.move_to_end(subject)
             if wake := queue.get(caller):
                 wake()
             queue.pop(caller, None)
+
+    def _next_line(self) -> OrderedDict[int, Wake] | None:
+        while self._lines:
+            subject, line = next(iter(self._lines.items()))
+            if line:
+                return line
+            self._lines.pop(subject, None)
+        return None
 
 
 class Room:

@@ -76,6 +76,7 @@ class AwaitPlace:
 
     timeout: float
     goes_first: bool
+    subject: Subject | None
     place: TakePlace
     waits_on: Callable[[], bool]
     """Asked whenever the timeout has passed. If it is true, the call keeps its position for that long again."""
