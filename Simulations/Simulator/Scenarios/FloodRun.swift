@@ -40,8 +40,8 @@ struct FloodRun {
             cluster.after(fault.at) { [schedule] in Injector.inject(fault, number, $0, schedule) }
         }
         let during: Range<Int64> = play(driver, times: flood.times, for: schedule.faultTime)
-        // A node that has crashed needs time to catch up.
-        _ = play(driver, times: 1, for: schedule.faults.isEmpty ? second : 3 * second)
+        // A node that has crashed needs time to catch up, and gets its ranges back only once it is steady.
+        _ = play(driver, times: 1, for: schedule.faults.isEmpty ? second : 7 * second)
         let after: Range<Int64> = play(driver, times: 1, for: second / 4)
         driver.stop()
         cluster.run(for: 3 * second)

@@ -47,10 +47,10 @@ struct Doors: ~Copyable {
     /// Until then, a timeout is due to a time without a leader.
     private var blamesOutageUntil: ClockTime = .distantPast
 
-    /// The usual number of permits behind a door in a cluster of three. On one machine, a third of it keeps the cluster
+    /// The usual number of permits behind a door in a cluster of three. On one machine, half of it keeps the cluster
     /// busy. A quiet rule's call waits for about three windows of each node, since each step of its commit finds a node
     /// busy. So more nodes get smaller ones.
-    static let window: Int = 1_024
+    static let window: Int = 768
     /// The number of permits that may wait at a door.
     static let capacity: Int = 32_768
 

@@ -39,8 +39,12 @@ extension NodeDriver {
     /// A sentence for each rule whose calls one of these nodes refuses for overload.
     func overloadProblems(at nodes: [NodeID]) -> [String] {
         let rules: [String] = nodes.flatMap { node in knownNodes.withLock { $0[node]?.overloadedRules ?? [] } }
-        return Set(rules).sorted().map {
-            "The rule '\($0)' has more calls than the cluster can decide, so some are refused as overloaded. "
+        return Set(rules).sorted().map { rule in
+            guard rule != RuleDirectory.adHocName else {
+                return "Callers' own limits, or batches without a known rule, are more than the cluster can decide, "
+                    + "so some are refused as overloaded."
+            }
+            return "The rule '\(rule)' has more calls than the cluster can decide, so some are refused as overloaded. "
                 + "'millrace top' shows its busiest keys."
         }
     }
