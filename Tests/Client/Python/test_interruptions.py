@@ -229,7 +229,7 @@ def test_an_interrupted_call_hands_its_place_to_the_next_caller(mock):
     def answer(request):
         if request.body["key"] != "next":
             waiting.append(threads.submit(limiter.acquire, "api", "next"))
-            eventually(lambda: limiter._driver._state().room.alone._others)
+            eventually(lambda: limiter._driver._state().room.alone._subjects)
         return REMEMBERED
 
     def run(key, tracer):
@@ -240,7 +240,7 @@ def test_an_interrupted_call_hands_its_place_to_the_next_caller(mock):
     mock.answers, waiting = [answer], []
     with Client(mock.addresses, max_in_flight=1, **PATIENT) as limiter, ThreadPoolExecutor(1) as threads:
         run("first", survey := Tracer())
-        lines = [line for line in survey.visits if line[0].co_name in ("give_back", "leave", "_serve")]
+        lines = [line for line in survey.visits if line[0].co_name in ("give_back", "leave", "_serve", "_next_line")]
         assert len(lines) >= 10
         for line in lines:
             run("later", tracer := Tracer((line, 1), interrupt))
