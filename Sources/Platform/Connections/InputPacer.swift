@@ -26,7 +26,7 @@ public final class InputPacer: ChannelDuplexHandler {
 
     /// A buffer of about this size is not worth a copy.
     private static let smallBytes = 1 << 10
-    /// Input of this length waits for its turn. So a connection with a few calls gets ahead of those with a flood of them.
+    /// Input of this length waits for its turn. So a connection with a few calls gets ahead of a flood.
     private static let promptBytes: Int = 1 << 10
 
     public init(for reader: any PacedReader, budget: BufferBudget) {

@@ -104,7 +104,8 @@ struct PlainCounterTests {
         let cluster: SimulatedCluster = formed()
         let read = PlainCommand(.read, key: bucket("k", in: cluster).id)
         var answers: [PlainAnswer] = []
-        for count in Array(repeating: PlainCommands.maximumCount, count: 32) + [1] {
+        // One list enters, and four fill the line at the door.
+        for count in Array(repeating: PlainCommands.maximumCount, count: 5) + [1] {
             cluster.execute(Array(repeating: read, count: count), at: 0) { answers.append($0) }
         }
         #expect(answers == [.unavailable(.overloaded)])
