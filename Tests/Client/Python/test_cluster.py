@@ -118,7 +118,8 @@ def test_reservations_count_what_was_used(limiter, key):
 
 def test_each_call_counts_once_although_its_first_answer_is_lost(connect, cluster, mock, key):
     def forward(request):
-        answer = cluster.ask(request.node, request.method, request.path, request.body, {"Idempotency-Key": request.id})
+        fields = {name: text for name, text in request.headers.items() if name in ("Idempotency-Key", "Millrace-Key")}
+        answer = cluster.ask(request.node, request.method, request.path, request.body, fields)
         return answer if [other.id for other in mock.requests].count(request.id) > 1 else DROP
 
     mock.answers, mock.ready = [forward], {0, 1, 2}

@@ -1,6 +1,7 @@
 """A client does not feed an overload, undoes nothing for it, and never takes it for an outage."""
 
 import asyncio
+import sys
 import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -52,6 +53,9 @@ def pauses(monkeypatch, skip_time):
     lengths, sleep = [], _cluster.Sleep
 
     def note(seconds):
+        # The clients of earlier tests may still be probing.
+        if sys._getframe(1).f_code.co_name == "_watch":
+            return sleep(seconds)
         lengths.append(seconds)
         skip_time(seconds)
         return sleep(0.001)
