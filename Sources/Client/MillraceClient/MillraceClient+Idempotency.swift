@@ -82,13 +82,12 @@ extension MillraceClient {
         bucket.isAccount && bucket.onIsolation == .deny && lookup.directory?.staysWithOwners(bucket) == false
     }
 
-    /// A new id for an acquire under a meter or a very slow rate; nil for any other. A call that may pass without the
-    /// cluster gets none, since it would wait for a node.
+    /// A new id for an acquire under a meter; nil for any other. A call that may pass without the cluster gets none,
+    /// since it would wait for a node. Nor does one under a very slow rate, whose refusals need no node without it.
     func automaticID(for permits: [JointCall.Permit]) throws(MillraceClientError) -> CallIdentity? {
-        let mayUseOne: Bool = permits.contains {
-            $0.cost > 0 && ($0.bucket.isAccount || $0.bucket.terms.hasRareTokens) && $0.bucket.onIsolation == .deny
-        }
-        guard mayUseOne, lookup.directory?.usesAutomaticIDs(permits) == true else { return nil }
+        guard permits.contains(where: { $0.cost > 0 && $0.bucket.isAccount && $0.bucket.onIsolation == .deny }),
+            lookup.directory?.isMetered(permits) == true
+        else { return nil }
         return try CallIdentity()
     }
 
