@@ -43,7 +43,8 @@ import Testing
             for _ in 0..<2 {
                 let answers = await service.answers(
                     to: Array(repeating: request, count: GubernatorService.freePlaces + 2))
-                #expect(answers?.map(\.error).filter { !$0.isEmpty } == [Shortage.time.detail])
+                let errors = answers?.map(\.error).filter { !$0.isEmpty }
+                #expect(errors == ["too many requests are waiting at this node; nothing was counted"])
             }
         }
     }
