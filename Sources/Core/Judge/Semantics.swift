@@ -119,6 +119,8 @@ package struct Semantics: Equatable, Sendable {
     package var lacksLedger: Bool = false
     /// Snapshots lack the rows of plans, caps, expired reservations and the plans that a leap has ended.
     package var lacksRows: Bool = false
+    /// Snapshots and the journal's lines lack what log format 16 has added.
+    package var lacksAudit: Bool = false
 
     package init() {}
 }

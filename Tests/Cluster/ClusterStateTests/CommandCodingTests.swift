@@ -61,7 +61,7 @@ struct CommandCodingTests {
         #expect(failure([16, 1]) == "log entries of format 16 are not known to this version of Millrace: upgrade it")
         #expect(
             failure([2, 1])
-                == "log entries of format 2 were written by an earlier version of Millrace, and this one reads format 15: run "
+                == "log entries of format 2 were written by an earlier version of Millrace, and this one reads format 16: run "
                 + "that version; a single node of a running cluster may be given an empty data folder instead (docs/operating/upgrades.md)"
         )
         #expect(failure([4, 12]) == "log entries of kind 12 are not known to this version of Millrace: upgrade it")

@@ -19,7 +19,7 @@ final class RateLog {
     /// Only every so many batches begin and end with a snapshot, because those are slow.
     var snapshotInterval: UInt64 = 1
 
-    init(_ rules: Rule..., format: Int = 15) {
+    init(_ rules: Rule..., format: Int = 16) {
         use(format: format)
         follow(rules)
     }

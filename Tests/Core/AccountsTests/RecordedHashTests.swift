@@ -73,6 +73,8 @@ struct RecordedHashTests {
             var log = try RandomLog(seed: seed, format: 14)
             _ = try log.run(batches: 40, restarts: restarts)
             log.upgrade(to: 15)
+            _ = try log.run(batches: 40, restarts: restarts)
+            log.upgrade(to: 16)
             return try log.run(batches: 200, restarts: restarts)
         }
         #expect(hashes[0] == hashes[1])

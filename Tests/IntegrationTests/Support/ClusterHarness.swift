@@ -5,7 +5,7 @@ import TestSupport
 /// Real `millrace serve` processes on this machine. Each has its own folder and ports.
 final class ClusterHarness {
     /// The format in which this program writes its log.
-    static let newestFormat = 15
+    static let newestFormat = 16
     final class Node {
         let id: Int
         let host: String

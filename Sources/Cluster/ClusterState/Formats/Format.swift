@@ -33,6 +33,9 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// keys can have a cap. Late commits, large charges and unlimited plans reach the bill, and a reset leaves it
     /// alone. Customers' windows are kept longer.
     case rows = 15
+    /// Overage follows a limit both ways, and tokens that come back find their payer. Reservations can be renewed,
+    /// and attempts withdrawn. The journal has each change of overage. See `Semantics`.
+    case audit = 16
 
     /// The oldest format in which a node serves and writes. It only replays an earlier log, and switches that.
     public static let oldestServed: Format = .rows

@@ -25,5 +25,8 @@ extension Semantics {
             (callsFullIDsOverload, lacksReaders, keepsIDsAlike) = (true, true, true)
             (missesCreditNotices, sumsAfterRefusal, lacksRows, finishesAtOnce) = (true, true, true, true)
         }
+        if format <= 15 {
+            lacksAudit = true
+        }
     }
 }
