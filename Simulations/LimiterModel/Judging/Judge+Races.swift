@@ -7,6 +7,7 @@ extension Judge {
         var counter: Model.Period.Counter
         var opened: Double
         var plan: String?
+        var time: Double
         var tokens: Int
         var credits: Int
     }
@@ -63,8 +64,7 @@ extension Judge {
                 kept.lateReturns.insert(
                     LateReturn(
                         name: name, counter: counter, opened: window.opened, plan: window.bill.rows.last!.plan,
-                        tokens: tokens,
-                        credits: window.fromCredits - (before?.fromCredits ?? 0)))
+                        time: model.now, tokens: tokens, credits: window.fromCredits - (before?.fromCredits ?? 0)))
             }
         }
         return [kept, returned]
@@ -78,8 +78,7 @@ extension Judge {
         for late in lateReturns {
             let holds: [Model.Bill.Hold] = model.holds(of: late.name, in: late.counter, opened: late.opened)
             let credits: Int? = returned.model[late.name].windows[late.counter]?.giveBack(
-                late.tokens, of: .some(late.plan), paid: late.credits, earlier: .max, holds: holds,
-                toWindowOpened: late.opened)
+                late.tokens, of: (late.plan, late.time), paid: late.credits, holds: holds, toWindowOpened: late.opened)
             returned.model[late.name].regain(credits: credits ?? late.credits)
         }
         var cancelled: Judge = kept

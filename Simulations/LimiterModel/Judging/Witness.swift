@@ -12,6 +12,7 @@ struct Witness {
         var wasErased: Bool = false
         var passes = Passes()
         var spending = Spending()
+        var overages = Overages()
     }
 
     private var rules: [String: Model.Rule] = [:]
@@ -39,6 +40,9 @@ struct Witness {
         }
         for call in calls { note(call.call, call.answer, at: time, within: moment) }
         for call in calls where call.answer.map({ $0.undo == .undone }) ?? true { noteUndo(call.call, at: moment) }
+        for call in calls {
+            if let fault = faultOfOverage(in: call) { return "at @\(Int(time)), \(fault)" }
+        }
         for name in Set(calls.flatMap { Model().names(of: $0.call) }).sorted() {
             guard let key = keys[name],
                 let broken = key.passes.excess ?? key.spending.excess(at: time, margin: 4 * precision)
@@ -48,10 +52,28 @@ struct Witness {
         return nil
     }
 
+    private mutating func faultOfOverage(in call: Histories.Concurrent) -> String? {
+        switch call.call.plain {
+        case .key(let rule, let key, _, _):
+            let fault: String? = call.answer?.state.flatMap {
+                keys[Model.Name(rule: rule, key: key)]?.overages.fault(in: $0)
+            }
+            return fault.map { "\(key) \($0)" }
+        case .pastUsage(let rule, let key, let per, _):
+            let overages: Overages? = keys[Model.Name(rule: rule, key: key)]?.overages
+            return call.answer?.past?.rows.compactMap { overages?.fault(in: $0, per: per) }.first.map { "\(key) \($0)" }
+        case .put: return nil
+        default:
+            for name in keys.keys { keys[name]!.overages.noteTokens() }
+            return nil
+        }
+    }
+
     /// Notes that the caller of a request that was made at `asked` has left before its turn.
     mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, dueIn: Double) {
         let turn = Ticket.turn(asked: asked, dueIn: dueIn, cost: permit.cost)
         keys[permit.name]?.passes.reduce(turn, to: 0)
+        keys[permit.name]?.overages.noteTokens()
         keys[permit.name]?.spending.settle(turn, at: 0)
     }
 
@@ -107,6 +129,7 @@ struct Witness {
             var limits: [Model.Limits] = limits(of: permit.name, plan: permit.plan)
             if case .throttle(_, let rate, _) = call { limits = [Model.Limits(rate: rate)] }
             var key: Key = keys[permit.name] ?? Key()
+            key.overages.mayHave(limits + (key.plans.count > 1 ? self.limits(of: permit.name, plan: nil) : []))
             if answer?.status != .refused { key.spending.mayPay(permit.cost, underOneOf: limits) }
             if let answer, answer.status == .ok, !answer.isReplayed, rules[permit.rule]?.isShadow != true {
                 var taken = Taken(tokens: permit.cost, time: time, dueIn: answer.dueIn ?? 0)
@@ -164,6 +187,11 @@ struct Witness {
         for name in keys.keys where name.rule == rule.name {
             let plans: [String?] = [nil] + rule.plans.keys.map(Optional.some)
             keys[name]!.passes.mayDrain(underOneOf: plans.map { rule.limits(of: name.key, plan: $0) })
+            let key: Key = keys[name]!
+            keys[name]!.overages.mayHave(
+                (key.overages.plans + key.plans).map {
+                    rule.limits(of: name.key, plan: rule.known($0), terms: key.terms)
+                })
             keys[name]!.spending.interrupt()
             keys[name]!.spending.mayGrow(to: rule.allQuotas)
             if !keepsPeriods { keys[name]!.spending.forgetUsage() }
@@ -197,7 +225,9 @@ struct Witness {
         case .erase: key = Key(wasErased: true)
         }
         key.spending.interrupt()
+        key.overages.note(change)
         keys[name] = key
+        for plan in key.overages.plans + [nil] { keys[name]!.overages.mayHave(limits(of: name, plan: plan)) }
         let limits: [Model.Limits] = limits(of: name, plan: nil)
         keys[name]!.passes.mayDrain(underOneOf: limits)
     }

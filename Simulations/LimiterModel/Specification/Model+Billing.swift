@@ -56,8 +56,7 @@ extension Model {
     ) -> Int? {
         let holds: [Bill.Hold] = holds(of: name, in: counter, opened: opened)
         return self[name].windows[counter]?.giveBack(
-            tokens, of: part.map(\.plan), paid: paid, earlier: part?.earlierOverage ?? 0, holds: holds,
-            toWindowOpened: opened)
+            tokens, of: part.map { ($0.plan, $0.takenAt) }, paid: paid, holds: holds, toWindowOpened: opened)
     }
 
     /// Whether a rule exists, or was deleted.

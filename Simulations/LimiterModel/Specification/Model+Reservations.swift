@@ -89,17 +89,39 @@ extension Model {
         let billed: Int = min(part.progress!, part.permit.cost)
         let settled = Settled(returned: max(0, part.permit.cost - actual))
         guard part.isCounted, !part.isErased, let rule = rules[part.permit.rule] else { return settled }
-        let (name, more): (Name, Int) = (part.permit.name, min(actual, part.permit.cost) - billed)
+        let more: Int = min(actual, part.permit.cost) - billed
         late.permit.cost = abs(more)
-        if more > 0 {
-            var limits: Limits = rule.limits(
-                of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(part.plan), terms: self[name].terms)
-            limits.askedPlan = part.plan
-            charge(late.permit, under: limits, isBilled: true)
-        }
+        if more > 0 { chargeLate(late, under: rule) }
         guard more < 0 else { return settled }
         late.credits = max(0, part.credits - (part.permit.cost - billed))
         return Settled(returned: settled.returned, isAfterFinalBill: takeBack([late], turn: nil) == .final)
+    }
+
+    /// A late commit counts in its reservation's rows. Where such a row is final or was replaced, it is a charge.
+    private mutating func chargeLate(_ late: Reservation, under rule: Rule) {
+        var part: Reservation = late
+        part.plan = rule.known(late.plan)
+        let (name, cost): (Name, Int) = (part.permit.name, part.permit.cost)
+        let own: Limits = rule.limits(of: name.key, plan: part.plan, terms: self[name].terms)
+        var present: Limits = rule.limits(
+            of: name.key, plan: rule.known(self[name].storedPlan) ?? part.plan, terms: self[name].terms)
+        present.askedPlan = late.plan
+        let earlier: [(period: Period, tokens: Int?)] = own.periods.filter { period, _ in
+            guard part.windows[period.counter] != nil, now < part.finalAt[period.counter] ?? -.infinity else {
+                return false
+            }
+            return part.end(ofWindowIn: period.counter) <= now || own.plan != present.plan
+        }
+        let credits: Int = self[name].credits
+        charge(part.permit, under: present, isBilled: true, sparing: earlier.map(\.period.counter))
+        let mayPay: Int = min(self[name].credits, cost - (credits - self[name].credits))
+        for (period, tokens) in earlier {
+            var window: Window = self[name].windows[period.counter] ?? window(of: name, period, tokens: tokens)
+            self[name].credits -= window.take(
+                late: cost, of: part, period.counter, tokens: tokens, credits: period == own.longest ? mayPay : 0,
+                at: now)
+            self[name].windows[period.counter] = window
+        }
     }
 
     private mutating func settle(_ parts: [Int], actual: [Int]) -> [Settled] {
@@ -130,4 +152,9 @@ extension Model {
             .map { rest > 0 && isFinal($0) }
         return Settled(returned: Set(areFinal) == [true] ? credits : rest, isAfterFinalBill: areFinal.contains(true))
     }
+}
+
+extension Model.Reservation {
+    /// When one of its windows ends. It must have expired.
+    func end(ofWindowIn counter: Model.Period.Counter) -> Double { finalAt[counter]! - min(3_660, counter.length / 2) }
 }

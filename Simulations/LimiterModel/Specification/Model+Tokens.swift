@@ -117,10 +117,11 @@ extension Model {
         return min(Model.unlimited, window.room(quota.tokens) + self[name].credits + overageLeft(in: window, limits))
     }
 
-    /// The overage under all plans of a window counts against that of the present one.
+    /// The overage under all plans of a window counts against that of the present one. So does what a higher limit has
+    /// forgiven, since that may become overage again.
     func overageLeft(in window: Window, _ limits: Limits) -> Int {
         limits.overage == Model.unlimited
-            ? Model.unlimited : max(0, (limits.overage ?? 0) - window.bill.total(\.overage))
+            ? Model.unlimited : max(0, (limits.overage ?? 0) - window.bill.total { $0.overage + $0.forgiven })
     }
 
     /// The tokens that the nearest limit of a permit's plan has left. Nil if none can refuse.
@@ -141,9 +142,6 @@ extension Model {
     ) -> Reservation {
         let (name, cost, credits) = (waits.name, waits.permit.cost, self[waits.name].credits)
         var windows: [Period.Counter: Window] = drained
-        let overage: Int? = waits.limits.periods.first { $0.period == waits.limits.longest }.map {
-            window(of: name, $0.period, tokens: $0.tokens, under: waits.limits).bill.rows.last!.overage
-        }
         if waits.longest == 0 {
             if let dead = waits.deadTurn {
                 self[name].bucket.revive(dead, as: kept?.id)
@@ -162,8 +160,7 @@ extension Model {
             windows: windows.mapValues(\.opened),
             credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter,
             plan: windows.isEmpty ? waits.limits.askedPlan : waits.limits.plan, dueAt: now + waits.turn,
-            isSpent: id < 0 && waits.turn == 0, finalAt: finalAt, isBilled: !windows.isEmpty,
-            earlierOverage: id > 0 ? overage ?? 0 : .max)
+            isSpent: id < 0 && waits.turn == 0, finalAt: finalAt, isBilled: !windows.isEmpty)
         if kept != nil { reservations[id] = counted }
         return counted
     }
@@ -202,15 +199,17 @@ extension Model {
         return drained
     }
 
-    /// Counts tokens in the periods of all plans. Returns the windows.
+    /// Counts tokens in the periods of all plans, but for the `spared` ones. Returns the windows.
     @discardableResult
-    private mutating func count(_ cost: Int, for name: Name, _ limits: Limits) -> [Period.Counter: Window] {
+    private mutating func count(_ cost: Int, for name: Name, _ limits: Limits, sparing spared: [Period.Counter] = [])
+        -> [Period.Counter: Window]
+    {
         var counted: [Period.Counter: Window] = [:]
         if !limits.quotas.isEmpty { arm(name, under: limits) }
-        for (period, tokens) in limits.counting {
+        for (period, tokens) in limits.counting where !spared.contains(period.counter) {
             var window: Window = window(of: name, period, tokens: tokens, under: limits)
             let credits: Int = window.take(
-                cost, credits: period == limits.longest ? self[name].credits : 0, isFree: limits.quotas.isEmpty)
+                cost, credits: period == limits.longest ? self[name].credits : 0, at: now)
             (self[name].credits, self[name].askedPlan) = (self[name].credits - credits, .some(limits.askedPlan))
             (self[name].windows[period.counter], counted[period.counter]) = (window, window)
         }
@@ -248,7 +247,9 @@ extension Model {
     }
 
     @discardableResult
-    mutating func charge(_ permit: Permit, under limits: Limits, isBilled: Bool) -> Answer {
+    mutating func charge(_ permit: Permit, under limits: Limits, isBilled: Bool, sparing spared: [Period.Counter] = [])
+        -> Answer
+    {
         var answer = Answer(.ok)
         // A client charges what its job has used beyond its reservation. That must not bring an erased name back.
         let isLate: Bool = reservations.values.contains { $0.isErased && $0.permit.name == permit.name }
@@ -265,7 +266,7 @@ extension Model {
             guard answer.dueIn! <= rate.longestDebt else { return refusal }
             self[permit.name].bucket.take(permit.cost, reserving: nil)
         }
-        count(permit.cost, for: permit.name, limits)
+        count(permit.cost, for: permit.name, limits, sparing: spared)
         return answer
     }
 
@@ -285,7 +286,7 @@ extension Model {
         var window = Window(after: self[name].windows[counter], .duration(seconds), tokens: tokens, at: now)
         guard cost <= tokens else { return Answer(.neverPasses) }
         guard window.used + cost <= tokens else { return Answer(.refused, retryAfter: window.end - now) }
-        window.take(cost)
+        window.take(cost, at: now)
         self[name].windows[counter] = window
         return Answer(.ok)
     }

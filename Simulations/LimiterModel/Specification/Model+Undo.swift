@@ -83,9 +83,7 @@ extension Model {
     }
 
     /// A window gives only what is spent, as in a refund. A refund may have taken these very tokens.
-    private mutating func takeOffBills(_ counted: Reservation) {
-        var part: Reservation = counted
-        part.earlierOverage = .max
+    private mutating func takeOffBills(_ part: Reservation) {
         let name: Name = part.permit.name
         var credits: Int = 0
         for (counter, opened) in openWindows(of: part) {

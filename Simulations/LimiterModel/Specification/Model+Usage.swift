@@ -28,7 +28,8 @@ extension Model {
                 let kept: [Double: Int] = (last?.taken ?? [:]).filter { $0.key + length > now && $0.value > 0 }
                 (opened, end) = (now, (kept.keys.max() ?? now) + length)
                 taken = kept
-                bill.count(kept.values.reduce(0, +))
+                bill.follow(nil, limit: .max, granted: 0, at: now)
+                bill.count(kept.values.reduce(0, +), at: now)
                 return
             }
             if let last, now < last.end, !last.isReset {
@@ -81,29 +82,43 @@ extension Model {
 
         /// Puts the key's plan on its bill. A sliding quota has no bill.
         mutating func follow(_ plan: String?, tokens: Int?, at now: Double) {
-            if taken == nil { bill.follow(plan, limit: tokens.map(limit), at: now) }
+            if taken == nil { bill.follow(plan, limit: tokens.map(limit), granted: granted, at: now) }
         }
 
         /// Returns how many of the `credits` have paid.
         @discardableResult
-        mutating func take(_ tokens: Int, credits: Int = 0, isFree: Bool = false) -> Int {
+        mutating func take(_ tokens: Int, credits: Int = 0, at now: Double) -> Int {
             taken?[opened, default: 0] += tokens
-            return bill.count(tokens, credits: credits, isFree: isFree)
+            return bill.count(tokens, credits: credits, at: now)
+        }
+
+        /// Counts a late commit in its reservation's window, which is this one or an earlier one. Returns how many of
+        /// the `credits` have paid. The reservation's plan has a quota of so many `tokens`.
+        mutating func take(
+            late cost: Int, of part: Reservation, _ counter: Period.Counter, tokens: Int?, credits: Int, at now: Double
+        ) -> Int {
+            let (time, end): (Double, Double) = (part.windows[counter]!, part.end(ofWindowIn: counter))
+            var its: Bill = time == opened ? bill : ended[time]?.bill ?? Bill()
+            if end <= now, its.total(\.used) == 0, its.rows.last!.plan != part.plan || its.rows.last!.limit == nil {
+                its.follow(part.plan, limit: tokens, granted: 0, at: now)
+            }
+            let paid: Int = its.count(
+                late: cost, of: part, limit: end <= now ? tokens : tokens.map(limit), credits: credits)
+            if time == opened { bill = its } else { ended[time] = Ended(end: end, bill: its) }
+            return paid
         }
 
         /// Takes tokens off the window that was opened at `time`, and settles its bill. Returns the credits that go
         /// back, or nil if the window is gone.
         mutating func giveBack(
-            _ tokens: Int, of plan: String??, paid: Int, earlier: Int, holds: [Bill.Hold],
-            toWindowOpened time: Double
+            _ tokens: Int, of call: Bill.Origin?, paid: Int, holds: [Bill.Hold], toWindowOpened time: Double
         ) -> Int? {
             if taken != nil {
                 taken?[time]? -= tokens
                 return nil
             }
             func change(_ bill: inout Bill) -> Int {
-                bill.takeOff(tokens, of: plan, paid: paid, earlier: earlier, holds: holds)
-                    + bill.settle(holds: holds)
+                bill.takeOff(tokens, of: call, paid: paid, holds: holds) + bill.settle(holds: holds)
             }
             return time == opened ? change(&bill) : ended[time] == nil ? nil : change(&ended[time]!.bill)
         }
@@ -115,8 +130,8 @@ extension Model {
         }
 
         /// What was reserved before does not come back to it.
-        mutating func set(used tokens: Int, isFree: Bool, holds: [Bill.Hold], at now: Double) {
-            bill.set(used: tokens, isFree: isFree, holds: holds)
+        mutating func set(used tokens: Int, isFree _: Bool, holds: [Bill.Hold], at now: Double) {
+            bill.set(used: tokens, holds: holds)
             opened = now
         }
 

@@ -76,8 +76,6 @@ package struct Model {
         var finalAt: [Period.Counter: Double]
         /// Whether any quota has counted it.
         var isBilled: Bool
-        /// The overage that its credits do not pay for when tokens come back. Only a reservation's pay for any.
-        var earlierOverage: Int
         /// What its expiry bills; nil for all of it.
         var progress: Int?
     }

@@ -67,7 +67,7 @@ package struct AccountImage: Sendable {
         books.holds.encodeCallsAndProgress(into: &writer)
         books.journal.encode(into: &writer)
         guard !now.semantics.lacksRows else { return }
-        books.store.splits.encode(into: &writer, at: clock)
+        books.store.splits.encode(into: &writer, at: now)
         books.expired.encode(into: &writer)
         books.skippedEnds.encode(into: &writer)
         chores.encode(into: &writer)
@@ -126,7 +126,7 @@ extension AccountTable {
         try books.holds.readCallsAndProgress(from: &reader)
         try books.journal.read(from: &reader)
         guard !semantics.lacksRows else { return }
-        try books.store.splits.read(from: &reader)
+        try books.store.splits.read(from: &reader, semantics)
         try books.expired.read(from: &reader)
         try books.skippedEnds.read(from: &reader)
         try chores.read(from: &reader)

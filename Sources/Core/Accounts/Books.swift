@@ -29,6 +29,7 @@ struct Books: Sendable {
     /// A key of the rule with this hash, or of none. It has the counters of the rule's periods, and `counters`.
     func load(_ id: BucketID, rule: UInt64?, counters: [BucketID] = [], at clock: ClusterClock? = nil) -> Account {
         var setting = Account.Setting()
+        setting.semantics = now.semantics
         // As an argument, this expression would make the compiler copy the whole store.
         let clock: ClusterClock = clock ?? now.clock
         if let rule {

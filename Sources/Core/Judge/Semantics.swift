@@ -42,6 +42,15 @@ package struct Semantics: Equatable, Sendable {
     package var keepsWindowAtPlanEnd: Bool = false
     /// Only a purchase arms a level of credits, and a refusal gives no notice unless the lowest one is armed.
     package var missesCreditNotices: Bool = false
+    /// Overage that a higher limit has paid for stays paid when the limit falls again.
+    package var followsLimitsOnlyUp: Bool = false
+    /// Tokens that come back free all credits that the quota has room for, whatever has made that room. Only those of a
+    /// reservation take overage before credits.
+    package var ignoresMarks: Bool = false
+    /// A plan without a quota in some period uses up another plan's quota of that period.
+    package var sharesQuotasAcrossPeriods: Bool = false
+    /// A late commit counts in the present window, under the present plan.
+    package var chargesLateCommitsNow: Bool = false
 
     // MARK: Calls
 

@@ -32,13 +32,16 @@ struct ExpiredReservationTests {
         #expect(log.bill == ["- 12 0 0"] && log.undo() == .committed)
     }
 
-    @Test func theLabelsOfALateCommitReachBothRows() throws {
+    /// Before format 16, the rest counts in the new window.
+    @Test(arguments: [(15, [[7, 7], [0, 5]]), (16, [[7, 12], [0, 12]])] as [(Int, [[Int64?]])])
+    func theLabelsOfALateCommitReachItsRows(format: Int, figures: [[Int64?]]) throws {
+        log.use(format: format)
         expire(progress: 5)
         log.change(.newWindow)
         let labels = try CallNote(ofCommit: [(Array("model".utf8), Array("small".utf8))])
         log.apply([.end(reservation: 1, actual: .all(12), labels: labels)])
         let lines: [JournalLine] = log.journal().entries.map(\.line).filter { $0.kind == .commit }
-        #expect(lines.map { [$0.figures?.tokens, $0.figures?.usedAfter] } == [[7, 7], [0, 5]])
+        #expect(lines.map { [$0.figures?.tokens, $0.figures?.usedAfter] } == figures)
         #expect(lines.allSatisfy { $0.note?.contents.labels.count == 1 })
     }
 

@@ -32,6 +32,36 @@ final class WitnessTests {
         return see(.key(rule: "r", key: "k", .look)) { $0.state = state }
     }
 
+    private func export(used: Int, fromCredits: Int = 0, overage: Int) -> String? {
+        let row = Model.PastUsage.Row(
+            end: time + day, used: used, fromCredits: fromCredits, overage: overage, plan: nil)
+        return see(.pastUsage(rule: "r", key: "k", per: .calendar(.month), seconds: day)) {
+            $0.past = Model.PastUsage(rows: [row], missingUntil: nil)
+        }
+    }
+
+    @Test func aRowsOverageIsWhatItsQuotaAndCreditsLeaveUnpaid() {
+        see(.put(Model.Rule("r", quotas: monthly(10))))
+        see(.charge(permit(25)))
+        #expect(export(used: 25, fromCredits: 5, overage: 10) == nil)
+        #expect(export(used: 25, fromCredits: 5, overage: 9) != nil)
+        #expect(export(used: 25, fromCredits: 5, overage: 11) != nil)
+    }
+
+    @Test func aLimitThatComesBackBringsItsOverageBack() {
+        func set(quota limit: Int, showing overage: Int) -> String? {
+            let quota = Model.State.Quota(
+                limit: limit, used: 45, previousUsed: 0, end: Double(february20) + day, reserved: 0, overage: overage)
+            return see(.key(rule: "r", key: "k", .quota(monthly(limit)[0]))) {
+                $0.state = Model.State(plan: nil, blockedUntil: nil, rateRemaining: nil, quotas: [quota])
+            }
+        }
+        see(.put(Model.Rule("r", quotas: monthly(10))))
+        #expect(set(quota: 30, showing: 15) == nil && set(quota: 50, showing: 0) == nil)
+        #expect(set(quota: 30, showing: 15) == nil)
+        #expect(set(quota: 30, showing: 0) != nil)
+    }
+
     /// One token takes 100 seconds, and 125 or 1 under the plans.
     private func putRate(at home: Home = .log) {
         let plans = ["slow": 125, "fast": 1].mapValues { Model.Plan(rate: Model.Rate(1, per: $0, burst: 10)) }

@@ -27,6 +27,10 @@ extension Semantics {
         }
         if format <= 15 {
             lacksAudit = true
+            followsLimitsOnlyUp = true
+            ignoresMarks = true
+            sharesQuotasAcrossPeriods = true
+            chargesLateCommitsNow = true
         }
     }
 }

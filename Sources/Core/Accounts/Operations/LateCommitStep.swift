@@ -17,14 +17,16 @@ struct LateCommitStep {
         let wanted = parts.map { ($0.account, $0.limits?.rule, $0.limits?.counters(of: $0.account) ?? []) }
         var (accounts, keys) = books.load(wanted)
         var results: [EndedReservation.Result] = EndedReservation.Result.all(of: reserved, actual: actual)
-        var charged: [Amount] = accounts.map { _ in .zero }
+        // For each key, the tokens that its open windows have got; nil unless it was charged.
+        var charged: [Amount?] = accounts.map { _ in nil }
         for (i, part) in parts.enumerated() where !part.isErased {
             let more: Int64 = min(actual[i], part.cost) - min(billed[i], part.cost)
             if more > 0 {
-                guard charge(more, of: part, named: expired.names[i], to: &accounts[keys[i]], at: books.now) else {
+                let charge = LateCharge(more, of: part, named: expired.names[i], at: books.now, drift: drift)
+                guard let spent = charge.apply(to: &accounts[keys[i]]) else {
                     return .answer(AccountAnswer(.postponed))
                 }
-                charged[keys[i]] += more
+                charged[keys[i]] = (charged[keys[i]] ?? .zero) + spent
             } else if more < 0, case .rule? = part.limits, !part.counters.isEmpty {
                 var receipt = Receipt(
                     time: part.time, tokens: -more, credits: max(0, part.credits - (part.cost - billed[i])))
@@ -42,9 +44,9 @@ struct LateCommitStep {
             of: reserved, isCancelled ? .cancelled : .committed, after: reserved.ending(expiringAt: books.now),
             at: books.now)
         for key in accounts.indices {
-            books.notify(&accounts[key], spending: charged[key].value)
+            books.notify(&accounts[key], spending: charged[key]?.value ?? 0)
             var cause = Journal.Cause(isCancelled ? .cancel : .commit, note: note ?? reserved.note)
-            let (id, isCharged): (BucketID, Bool) = (accounts[key].id, charged[key] != .zero)
+            let (id, isCharged): (BucketID, Bool) = (accounts[key].id, charged[key] != nil)
             if isCharged { books.save(accounts[key], as: cause) }
             // New labels need a line in the row that the expiry has billed, also if that row does not change.
             if note != nil, let part = parts.first(where: { $0.account == id }), !part.counters.isEmpty,
@@ -57,29 +59,6 @@ struct LateCommitStep {
             }
         }
         return .ended(EndedReservation(reserved, actual: actual, results: results))
-    }
-
-    /// Returns false if the key's next window cannot open yet.
-    private func charge(
-        _ tokens: Int64, of part: Reserved.Part, named key: KeyBytes?, to account: inout Account, at now: Moment
-    )
-        -> Bool
-    {
-        guard let limits = part.limits else { return true }
-        var permit = Permit(
-            AccountRequest(account: part.account, limits: limits, purpose: .charge, cost: tokens, count: 1))
-        (permit.request.key, permit.isBilled) = (key, true)
-        // The range matters only while a rule moves. A rate that is not in the log is left alone.
-        if account.setting.home?.awaited == 0, account.setting.awaitedOwnLimits == 0 {
-            permit.request.terms = CallTerms(range: RangeID(0))
-        }
-        account.ignoreFullJournal()
-        let examiner = Examiner(at: now, drift: drift)
-        var ruling = Ruling()
-        examiner.examine(permit, of: account, into: &ruling)
-        guard ruling.answer.result != .postponed else { return false }
-        examiner.enter(ruling, about: permit, in: &account)
-        return true
     }
 }
 

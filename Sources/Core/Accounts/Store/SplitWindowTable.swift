@@ -25,13 +25,13 @@ struct SplitWindowTable: Sendable {
 
     // MARK: Snapshots
 
-    func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
-        writer.write(cells, where: { !clock.isPast($0.keptUntil) }) { $1.encode(into: &$0) }
+    func encode(into writer: inout ByteWriter, at now: Moment) {
+        writer.write(cells, where: { !now.clock.isPast($0.keptUntil) }) { $1.encode(into: &$0, now.semantics) }
     }
 
-    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+    mutating func read(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
         for _ in 0..<(try cells.readCount(bytesEach: 20, from: &reader)) {
-            try set(reader.readBucketID(), to: SplitWindows(from: &reader))
+            try set(reader.readBucketID(), to: SplitWindows(from: &reader, semantics))
         }
     }
 }

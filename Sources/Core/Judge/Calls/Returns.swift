@@ -32,8 +32,8 @@ package struct Returns {
         /// When they were counted, and the ``PlanID/number`` of the plan that has counted them.
         let time: Int64
         let plan: UInt32
-        /// See ``Reserved/Part/earlierOverage``. Other calls come back whole, with all their credits.
-        var earlierOverage: Int64 = .max
+        /// See ``Reserved/Part/earlierOverage``. Nil for other calls.
+        var earlierOverage: Int64?
     }
 
     private let now: Moment
@@ -68,7 +68,7 @@ package struct Returns {
         }
         let present: ShortList<CounterTerms> = account.counters(under: limits, at: now.clock)
         var tokens = Tokens(count: returned.tokens, time: returned.time, plan: limits.plan.number)
-        if !returnsWhatItPaid { tokens.earlierOverage = returned.earlier.overdraft }
+        if !returnsWhatItPaid, now.semantics.ignoresMarks { tokens.earlierOverage = returned.earlier.overdraft }
         var (keeping, returned): ([BucketID], AccountReturn) = ([], returned)
         for id in returned.counters.isEmpty ? present.map(\.id) : returned.counterIDs {
             defer { returned.paid = 0 }
@@ -168,9 +168,9 @@ package struct Returns {
         guard !all.isEmpty else { return }
         all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
         (part.limits, part.counters) = (limits, all.map(\.id))
-        guard part.credits > 0, all[0].takesCredits, !now.semantics.billsWholeWindows, let period = all[0].period else {
-            return
-        }
+        guard now.semantics.ignoresMarks, !now.semantics.billsWholeWindows, part.credits > 0, all[0].takesCredits,
+            let period = all[0].period
+        else { return }
         let old: Account = before()
         part.earlierOverage = Splitter(at: now).rows(of: old.window(all[0], at: now), per: period, in: old).last.overage
     }
@@ -303,9 +303,14 @@ package struct Returns {
         -> KeptWindow
     {
         let holds: [PlanHold] = account.holds(in: window, from: start, leaving: tokens.time)
-        return Splitter(at: now).takeOff(
-            tokens.count, of: tokens.plan, paid: paid, earlierOverage: tokens.earlierOverage, from: window,
-            holds: holds, in: &account)
+        var returned = ReturnedTokens(count: tokens.count, plan: tokens.plan, paid: paid)
+        if now.semantics.ignoresMarks {
+            returned.earlierOverage = tokens.earlierOverage ?? .max
+        } else {
+            returned.earlierOverage = tokens.earlierOverage ?? 0
+            returned.time = tokens.time
+        }
+        return Splitter(at: now).takeOff(returned, from: window, holds: holds, in: &account)
     }
 
     /// The same for a window that has left its counter. Only a very short window lets that still be open.

@@ -158,7 +158,9 @@ package struct Account: Sendable {
             let period = terms.period
         else { return window }
         let rows: WindowRows = Splitter(at: now).rows(of: window, per: period, in: self)
-        (window.exempt, window.overage) = (rows.exempt, rows.overage)
+        window.exempt = rows.exempt
+        window.overage = rows.overage
+        window.forgiven = rows.forgiven
         return window
     }
 

@@ -244,7 +244,7 @@ package struct KeyChanges {
                 let before: KeptWindow = record(&window, per: period, as: customer, in: &account)
                 let holds: [PlanHold] = account.holds(in: before, from: window.counter.start)
                 let after: KeptWindow = Splitter(at: now).takeOff(
-                    taken, of: nil, paid: max(0, tokens - credits), earlierOverage: 0, from: before, holds: holds,
+                    ReturnedTokens(count: taken, paid: max(0, tokens - credits)), from: before, holds: holds,
                     in: &account)
                 freed = before.billed.fromCredits - after.billed.fromCredits
             }

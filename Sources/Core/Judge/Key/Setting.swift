@@ -5,6 +5,8 @@ extension Account {
     package struct Setting: Sendable {
         /// The hash of its rule; 0 if it has none, or if nobody has named that.
         package var rule: UInt64 = 0
+        /// That of the log. It says how the key's rows follow from its totals.
+        package var semantics = Semantics()
         /// Nil unless that rule is in force.
         package var policy: AccountPolicy?
         /// Oldest first; empty unless the rule's periods have changed lately.

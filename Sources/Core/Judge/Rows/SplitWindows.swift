@@ -17,7 +17,8 @@ struct SplitWindow: Sendable {
     }
 }
 
-/// All ``SplitWindow``s of one key. Only a key whose plan or limit has changed within a window has any.
+/// All ``SplitWindow``s of one key. Only a key whose plan or limit has changed within a window has any, or one that
+/// has paid credits on top of overage.
 package struct SplitWindows: Sendable {
     let all: [SplitWindow]
 
@@ -31,7 +32,11 @@ package struct SplitWindows: Sendable {
 
     /// The memory that it takes, in bytes.
     package var allocatedBytes: Int {
-        all.reduce(64) { $0 + MemoryLayout<SplitWindow>.stride + 32 + $1.rows.count * MemoryLayout<PlanRow>.stride }
+        all.reduce(64) { bytes, window in
+            window.rows.reduce(bytes + MemoryLayout<SplitWindow>.stride + 32) {
+                $0 + MemoryLayout<PlanRow>.stride + $1.marks.allocatedBytes
+            }
+        }
     }
 
     /// Follows a step of the clock. A window of the calendar that has opened too early joins the present one.
@@ -43,14 +48,17 @@ package struct SplitWindows: Sendable {
                 var new: SplitWindow = old
                 (new.start, new.end) = (moved(old.start), old.end.moved(by: step))
                 new.keptUntil = old.keptUntil.kept(after: whole)
-                for i in new.rows.indices { new.rows[i].leftAt = moved(old.rows[i].leftAt) }
+                for i in new.rows.indices {
+                    new.rows[i].leftAt = moved(old.rows[i].leftAt)
+                    new.rows[i].marks.moveTimes(moved)
+                }
                 return new
             })
     }
 
     // MARK: Snapshots
 
-    package func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter, _ semantics: Semantics) {
         writer.write(each: all) { writer, window in
             writer.write(window.counter)
             for time in [window.start, window.end] { writer.write(time) }
@@ -63,11 +71,14 @@ package struct SplitWindows: Sendable {
                 ] {
                     writer.write(varying: tokens)
                 }
+                guard !semantics.lacksAudit else { return }
+                writer.write(varying: row.forgiven)
+                row.marks.encode(into: &writer)
             }
         }
     }
 
-    package init(from reader: inout ByteReader) throws(DecodingFailure) {
+    package init(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
         var windows: [SplitWindow] = []
         for _ in 0..<(try reader.readCount(bytesEach: 32)) {
             var window = try SplitWindow(
@@ -80,6 +91,10 @@ package struct SplitWindows: Sendable {
                 (row.included, row.fromCredits) = try (reader.readVarying(), reader.readVarying())
                 (row.overage, row.free) = try (reader.readVarying(), reader.readVarying())
                 row.preceding = try reader.readVarying(upTo: Quota.maximumTokens)
+                if !semantics.lacksAudit {
+                    row.forgiven = try reader.readVarying(upTo: row.included)
+                    row.marks = try RowMarks(from: &reader)
+                }
                 window.rows.append(row)
             }
             windows.append(window)

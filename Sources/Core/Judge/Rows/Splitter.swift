@@ -8,14 +8,16 @@ package struct Splitter {
 
     /// The rows of a window under the plan and the limit on its bill.
     package static func rows(of window: KeptWindow, in account: borrowing Account) -> WindowRows {
-        WindowRows(of: window, stored: account.splits?.all.filter { $0.belongs(to: window) }.flatMap(\.rows) ?? [])
+        let stored: [PlanRow] = account.splits?.all.filter { $0.belongs(to: window) }.flatMap(\.rows) ?? []
+        return WindowRows(of: window, stored: stored, account.setting.semantics)
     }
 
     /// The rows of the present window under the key's present plan, which its bill may not have yet.
     func rows(of window: Window, per period: Period, in account: borrowing Account) -> WindowRows {
         let recorded: KeptWindow = account[counter: window.terms.id].recorded(window, per: period)
         var rows: WindowRows = Splitter.rows(of: recorded, in: account)
-        rows.follow(window.terms.plan, limit: window.limit, at: now.time)
+        let grant: Int64 = max(0, window.counter.granted - recorded.billed.granted)
+        rows.follow(window.terms.plan, limit: window.limit, grant: grant, at: now.time)
         return rows
     }
 
@@ -24,8 +26,8 @@ package struct Splitter {
         assert(rows.used == window.used, "rows with \(rows.used) tokens for a window with \(window.used)")
         var filled: [PlanRow] = rows.all.filter { $0.used > 0 }
         if rows.last.used > 0 { filled[filled.count - 1].leftAt = now.time }
-        let follows: Bool =
-            WindowRows(of: window, stored: []).all.filter { $0.used > 0 } == rows.all.filter { $0.used > 0 }
+        let derived = WindowRows(of: window, stored: [], now.semantics)
+        let follows: Bool = derived.all.filter { $0.used > 0 } == rows.all.filter { $0.used > 0 }
         store(follows ? [] : filled, of: window, in: &account)
     }
 
@@ -69,14 +71,11 @@ package struct Splitter {
 
     /// Takes tokens off a window's ``WindowRows``, and settles those.
     /// Returns the window afterwards. The key must get the credits by which that differs.
-    func takeOff(
-        _ tokens: Int64, of plan: UInt32?, paid: Int64, earlierOverage: Int64, from window: KeptWindow,
-        holds: [PlanHold],
-        in account: inout Account
-    ) -> KeptWindow {
+    func takeOff(_ tokens: ReturnedTokens, from window: KeptWindow, holds: [PlanHold], in account: inout Account)
+        -> KeptWindow
+    {
         var (rows, after): (WindowRows, KeptWindow) = (Splitter.rows(of: window, in: account), window)
-        after.billed.fromCredits -= rows.takeOff(
-            tokens, of: plan, paid: paid, earlierOverage: earlierOverage, holds: holds)
+        after.billed.fromCredits -= rows.takeOff(tokens, holds: holds)
         after.billed.fromCredits -= rows.settle(holds: holds)
         after.used = rows.used
         store(rows, of: after, in: &account)
@@ -89,7 +88,7 @@ package struct Splitter {
         var (rows, after): (WindowRows, KeptWindow) = (Splitter.rows(of: window, in: account), window)
         after.billed.fromCredits -= rows.release(holds)
         after.billed.fromCredits -= rows.takeOff(
-            max(0, window.used - used), of: nil, paid: .max, earlierOverage: 0, holds: [])
+            ReturnedTokens(count: max(0, window.used - used), paid: .max), holds: [])
         after.used = rows.used
         store(rows, of: after, in: &account)
         return after

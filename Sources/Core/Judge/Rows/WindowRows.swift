@@ -7,9 +7,11 @@ package import MillraceLimiterCore
 package struct WindowRows: Equatable, Sendable {
     /// In the order in which the key has left their plans. Only the last one, of the window's plan, may be empty.
     package private(set) var all: [PlanRow] = []
+    private let semantics: Semantics
 
     /// Divides a window's totals. They win over the `stored` rows, which a lost period may have outdated.
-    init(of window: KeptWindow, stored: [PlanRow]) {
+    init(of window: KeptWindow, stored: [PlanRow], _ semantics: Semantics) {
+        self.semantics = semantics
         var credits: Int64 = min(window.billed.fromCredits, window.used)
         var others: Int64 = window.used - credits
         func take(_ tokens: Int64, of total: inout Int64) -> Int64 {
@@ -24,11 +26,13 @@ package struct WindowRows: Equatable, Sendable {
             row.included += take(old.included, of: &others)
             row.overage += take(old.overage, of: &others)
             row.free += take(old.free, of: &others)
+            row.forgiven = min(row.included, (Amount(row.forgiven) + old.forgiven).value)
+            row.marks = old.marks
             if row.used > 0 { all.append(row) }
         }
         var last: PlanRow = removeRow(of: window.billed.plan)
         last.fromCredits += credits
-        if window.billed.isFree {
+        if window.billed.isFree || window.billed.limit < 0 && !semantics.sharesQuotasAcrossPeriods {
             last.free += others
         } else if window.billed.limit < 0 {
             last.included += others
@@ -61,34 +65,104 @@ package struct WindowRows: Equatable, Sendable {
     var last: PlanRow { all[all.count - 1] }
     var used: Int64 { all.reduce(0) { $0 + $1.used } }
     var overage: Int64 { all.reduce(0) { $0 + $1.overage } }
+    var forgiven: Int64 { all.reduce(0) { $0 + $1.forgiven } }
+    private var included: Int64 { all.reduce(0) { $0 + $1.included } }
 
     /// See ``LimitStanding/exempt``.
     var exempt: Int64 { all.reduce(0) { $0 + $1.free + $1.overage } - last.overage }
 
     // MARK: Changes
 
-    /// Notes the plan and the limit that the key has from `time` on.
-    package mutating func follow(_ plan: PlanID, limit: Int64?, at time: Int64) {
+    /// Notes the plan and the limit that the key has from `time` on. The limit includes a new `grant`.
+    package mutating func follow(_ plan: PlanID, limit: Int64?, grant: Int64 = 0, at time: Int64) {
+        let returns: Bool = plan != last.plan
         all[all.count - 1].leftAt = time
         let row: PlanRow = removeRow(of: plan)
         all.removeAll { $0.used == 0 }
-        append(row, limit: limit)
+        guard !semantics.followsLimitsOnlyUp, row.used > 0 else { return append(row, limit: limit) }
+
+        append(row, limit: row.limit)
+        let i: Int = all.count - 1
+        // Credits that a reservation holds may be waiting for this room. They still come back when it ends.
+        let due: Int64 = room(ofRow: i)
+        change(limitTo: limit.map { max(0, $0 - grant) })
+        if grant > 0, limit != nil { add(grant: grant, makingLimit: limit) }
+        // Other plans have used the quota that has forgiven them, so a lower limit could not tell them apart.
+        if returns, included > limit ?? .max { all[i].forgiven = 0 }
+
+        let turnsFree: Bool = (row.limit == nil) != (limit == nil)
+        var level: RowMarks.Level = last.level
+        level.credits = max(last.marks.latest.credits, level.credits - due)
+        if turnsFree || limit ?? 0 > row.limit ?? 0 && level != last.marks.latest {
+            all[i].marks.add(level, endsFreeTime: row.limit == nil, at: time)
+        }
     }
 
-    /// Takes tokens off the row of the plan with this ``PlanID/number``, and the rest off the latest plans. Returns the
-    /// credits that had paid for them. See ``PlanRow/takeOff(_:paid:earlierOverage:held:)``.
-    mutating func takeOff(_ tokens: Int64, of plan: UInt32?, paid: Int64, earlierOverage: Int64, holds: [PlanHold])
-        -> Int64
-    {
-        let own: Int? = all.firstIndex { $0.plan.number == plan }
-        var (rest, credits): (Int64, Int64) = (tokens, 0)
+    /// A higher limit forgives the last row's overage, and a lower one takes back only that. No credits move.
+    private mutating func change(limitTo limit: Int64?) {
+        let i: Int = all.count - 1
+        let fall: Int64 = limit.map { (all[i].limit ?? .max) - $0 } ?? 0
+        all[i].limit = limit
+        let forgiven: Int64 = min(all[i].overage, room(ofRow: i))
+        let takenBack: Int64 = max(0, min(all[i].forgiven, fall, included - (limit ?? .max)))
+        all[i].overage += takenBack - forgiven
+        all[i].included += forgiven - takenBack
+        all[i].forgiven += forgiven - takenBack
+    }
+
+    /// Nothing takes a grant back. So it pays for good, and a cap no longer counts those tokens.
+    private mutating func add(grant: Int64, makingLimit limit: Int64?) {
+        let (i, overage): (Int, Int64) = (all.count - 1, last.overage)
+        all[i].limit = limit
+        _ = settle(row: i, credits: 0)
+        all[i].forgiven -= max(0, min(last.forgiven, grant - (overage - last.overage)))
+        all[i].marks.trim(to: last.level)
+    }
+
+    /// Notes that credits are about to pay under the last plan. Returns false if its row needs no mark for that.
+    mutating func markOverage(at time: Int64) -> Bool {
+        guard last.overage > 0, last.level.overage != last.marks.latest.overage else { return false }
+        all[all.count - 1].marks.add(last.level, endsFreeTime: false, at: time)
+        return true
+    }
+
+    /// Takes tokens off the row of their plan, and the rest off the latest plans. Returns the credits that had paid
+    /// for them. See ``PlanRow/takeOff(_:held:)``.
+    mutating func takeOff(_ returned: ReturnedTokens, holds: [PlanHold]) -> Int64 {
+        let own: Int? = all.firstIndex { $0.plan.number == returned.plan }
+        var (rest, credits): (Int64, Int64) = (returned.count, 0)
         for i in (own.map { [$0] } ?? []) + all.indices.reversed().filter({ $0 != own }) {
             let held: Held = held(inRow: i, by: holds)
-            let part: Int64 = min(rest, max(0, all[i].used - held.tokens))
-            credits += all[i].takeOff(part, paid: paid - credits, earlierOverage: earlierOverage, held: held.credits)
-            rest -= part
+            var part: ReturnedTokens = returned
+            part.count = min(rest, max(0, all[i].used - held.tokens))
+            part.paid -= credits
+            credits += all[i].takeOff(part, held: held.credits)
+            rest -= part.count
         }
         return credits
+    }
+
+    /// Counts the tokens of a late commit in the row of its reservation, which was made at `time`. They take nothing
+    /// from other rows. Returns how many of the `credits` they have paid.
+    mutating func count(late tokens: Int64, of plan: PlanID, limit: Int64?, at time: Int64, credits: Int64) -> Int64 {
+        // A row without usage was dropped.
+        let known: Int? = all.firstIndex { $0.plan == plan }
+        let i: Int = known ?? all.dropLast().firstIndex { $0.leftAt > time } ?? all.count - 1
+        if known == nil {
+            all.insert(PlanRow(plan: plan, limit: limit), at: i)
+            all[i].leftAt = time
+        }
+        let fitting: Int64 = min(tokens, .max - used)
+        guard all[i].limit != nil else {
+            all[i].free += fitting
+            return 0
+        }
+        let included: Int64 = min(fitting, room(ofRow: i))
+        let paid: Int64 = min(credits, fitting - included)
+        all[i].included += included
+        all[i].fromCredits += paid
+        all[i].overage += fitting - included - paid
+        return paid
     }
 
     /// Makes sure that a plan has a row, for calls that a restore has lost. Returns the row's place in ``all``.
@@ -117,7 +191,7 @@ package struct WindowRows: Equatable, Sendable {
         let others: Int64 = (used - credits) - (old.used - old.fromCredits)
         all[i].fromCredits = 0
         if others < 0 {
-            _ = all[i].takeOff(-others, paid: 0, earlierOverage: 0, held: 0)
+            _ = all[i].takeOff(ReturnedTokens(count: -others, paid: 0), held: 0)
         } else if isFree {
             all[i].free += others
         } else {
@@ -145,6 +219,7 @@ package struct WindowRows: Equatable, Sendable {
                 0, min(displaced, all[k].included, counted + all[k].included - (all[k].limit ?? .max)))
             all[k].included -= excess
             all[k].overage += excess
+            all[k].forgiven = max(0, all[k].forgiven - excess)
             (displaced, counted) = (displaced - excess, counted + all[k].included)
         }
         return added
@@ -152,10 +227,12 @@ package struct WindowRows: Equatable, Sendable {
 
     /// Lets each row's quota pay for its overage, and then for its credits, as far as it has room. Returns the credits
     /// that go back. Those that are held stay, since their reservation gets them even if the window is final by then.
+    /// So do those from before the last mark: a higher limit has made that room.
     mutating func settle(holds: [PlanHold]) -> Int64 {
         var credits: Int64 = 0
         for i in all.indices {
-            credits += settle(row: i, credits: all[i].fromCredits - held(inRow: i, by: holds).credits)
+            let unheld: Int64 = max(0, all[i].fromCredits - held(inRow: i, by: holds).credits)
+            credits += settle(row: i, credits: unheld - all[i].marks.latest.credits)
         }
         return credits
     }
@@ -181,13 +258,14 @@ package struct WindowRows: Equatable, Sendable {
         all[i].overage -= overage
         all[i].fromCredits -= repaid
         all[i].included += overage + repaid
+        if overage > 0 { all[i].marks.trim(to: all[i].level) }
         return repaid
     }
 
     /// What a row's quota has left after the rows before it, unless later plans have used that.
     private func room(ofRow i: Int) -> Int64 {
         guard var room = all[i].limit else { return 0 }
-        let total: Int64 = all.reduce(0) { $0 + $1.included }
+        let total: Int64 = included
         var included: Int64 = 0
         for k in all.indices {
             included += all[k].included

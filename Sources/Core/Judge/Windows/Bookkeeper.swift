@@ -38,23 +38,33 @@ package struct Bookkeeper {
                 account[counter: terms.id].slide = Slide(
                     usage: slide.usage, length: slide.length, keptUntil: counter.keptUntil)
             } else if isOutdated {
-                if isSame { closeRow(before: window, in: &account) }
+                if isSame { noteRows(before: window, in: &account) }
                 writeBill(of: window, as: counter, in: &account)
             }
         }
         account[counter: terms.id].counter = counter
     }
 
-    /// Keeps what a window has counted so far under the plan and the limit on its bill, if those are about to change.
-    private func closeRow(before window: Window, in account: inout Account) {
+    /// Keeps the rows that a window has so far, if they would no longer follow from its totals: its plan or its limit
+    /// is about to change, or credits are about to pay on top of overage.
+    private func noteRows(before window: Window, in account: inout Account) {
         guard !now.semantics.billsWholeWindows, window.hasRows, window.stored?.used ?? 0 > 0,
-            !account[counter: window.terms.id].hasPlanAndLimit(of: window), let period = window.terms.period
+            let period = window.terms.period
         else { return }
         var next: KeptWindow = account[counter: window.terms.id].recorded(window, per: period)
-        (next.billed.plan, next.billed.limit) = (window.terms.plan, window.limit ?? -1)
-        next.billed.isFree = window.terms.isFree
+        let changesTerms: Bool = !account[counter: window.terms.id].hasPlanAndLimit(of: window)
+        let paysCredits: Bool = window.fromCredits > next.billed.fromCredits && !now.semantics.ignoresMarks
+        let mayHaveOverage: Bool = account.splits != nil || next.used - next.billed.fromCredits > next.billed.limit
+        guard changesTerms || paysCredits && mayHaveOverage else { return }
+
         let splitter = Splitter(at: now)
-        splitter.store(splitter.rows(of: window, per: period, in: account), of: next, in: &account)
+        var rows: WindowRows = splitter.rows(of: window, per: period, in: account)
+        let isMarked: Bool = paysCredits && rows.markOverage(at: now.time)
+        guard changesTerms || isMarked else { return }
+        next.billed.plan = window.terms.plan
+        next.billed.limit = window.limit ?? -1
+        next.billed.isFree = window.terms.isFree
+        splitter.store(rows, of: next, in: &account)
     }
 
     private func writeBill(of window: Window, as counter: Counter, in account: inout Account) {

@@ -18,6 +18,12 @@ struct PastWindows {
         (self.terms, self.period, self.customer, self.policy, self.now) = (terms, period.counter, customer, policy, now)
     }
 
+    /// The end of the window that the key has or would have at a time; nil if the rule would no longer keep that.
+    func end(ofWindowAt time: Int64, in account: inout Account) -> Int64? {
+        let windows: [KeptWindow] = all(of: account)
+        return (windows.last { $0.contains(time) } ?? missingWindow(at: time, among: windows, of: &account))?.billed.end
+    }
+
     /// If the key has no window at `time`, one `opens`, unless the rule would no longer keep it.
     func change(at time: Int64, opens: Bool, in account: inout Account, _ change: Change) {
         precondition(time <= now.time, "a window would open in the future")

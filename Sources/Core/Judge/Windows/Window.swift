@@ -30,9 +30,11 @@ package struct Window: Sendable {
     /// What reservations hold of it. Only their own ends take that off its usage.
     var held: Int64 = 0
 
-    /// See ``LimitStanding/exempt``. These two are as before the request.
+    /// See ``LimitStanding/exempt``. These three are as before the request.
     var exempt: Int64 = 0
     var overage: Int64 = 0
+    /// See ``PlanRow/forgiven``.
+    var forgiven: Int64 = 0
 
     package var limit: Int64? { terms.limit(of: counter) }
 
@@ -40,13 +42,18 @@ package struct Window: Sendable {
     var hasRows: Bool { isOpen && slide == nil && !terms.limit.isOfCaller }
 
     /// Whether all that it has counted is included in its quota.
-    package var isPlain: Bool { exempt == 0 && overage == 0 }
+    package var isPlain: Bool { exempt == 0 && overage == 0 && forgiven == 0 }
 
     /// The usage that its quota and its notices go by.
     var counted: Int64 { max(0, counter.used - exempt) }
 
+    /// Nil unless its plan allows overage. What was forgiven counts too, or a lower limit could take it past its cap.
+    private var overageStanding: Overage? {
+        terms.overage.map { Overage(used: overage, allowed: $0 >= Overage.unlimited ? $0 : max(0, $0 - forgiven)) }
+    }
+
     /// The overage that it may still have.
-    var overageLeft: Int64 { terms.overage.map { Overage(used: overage, allowed: $0).left } ?? 0 }
+    var overageLeft: Int64 { overageStanding?.left ?? 0 }
     /// What is left of its quota, without credits.
     var room: Int64? { limit.map { max(0, $0 - max(0, counted - fromCredits)) } }
 
@@ -72,7 +79,7 @@ package struct Window: Sendable {
         guard let tokens = terms.tokens else { return nil }
         var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: terms.options.contains(.countsRefused))
         (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide?.usage)
-        (known.exempt, known.overage) = (exempt, terms.overage.map { Overage(used: overage, allowed: $0) })
+        (known.exempt, known.overage) = (exempt, overageStanding)
         return known
     }
 
@@ -82,8 +89,8 @@ package struct Window: Sendable {
         state.absorb(UInt64(limit ?? .max))
         state.absorb(UInt64(fromCredits))
         state.absorb(UInt64(counter.end) &+ (terms.period?.counter ?? 0))
-        // Precedents know nothing of rows, so a key with exempt tokens must not look like the others.
-        if terms.isFree || exempt > 0 { state.absorb(UInt64(terms.isFree ? 1 : 2)) }
+        // Precedents know nothing of rows, so a key with exempt or forgiven tokens must not look like the others.
+        if terms.isFree || exempt > 0 || forgiven > 0 { state.absorb(UInt64(terms.isFree ? 1 : 2)) }
         return state.finish64(rounds: 2) & ~1 | 2
     }
 

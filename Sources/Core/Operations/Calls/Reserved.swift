@@ -17,7 +17,8 @@ public struct Reserved: Hashable, Sendable {
         package var counters: [BucketID?] = []
         /// The part of its cost that credits have paid for. The log fills it in with the time.
         package var credits: Int64 = 0
-        /// The overage that its row had before. Its credits do not pay for that when its rest comes back.
+        /// The overage that its row had before. Its credits do not pay for that when its rest comes back. From log
+        /// format 16 on, the row itself notes that.
         package var earlierOverage: Int64 = 0
         /// The highest number that its caller has reported as used.
         package var progress: Int64 = 0
