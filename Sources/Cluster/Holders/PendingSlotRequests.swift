@@ -48,8 +48,13 @@ struct PendingSlotRequests {
         let claims = entries.filter { $0.value.isClaim }.keys.sorted()
         for number in claims { withdraw(number, now: now) }
         unsent = entries.keys.sorted()
-        (heardAt, isFailing) = (now, false)
+        noteWorkingNode(now: now)
         return claims
+    }
+
+    private mutating func noteWorkingNode(now: ClockTime) {
+        heardAt = now
+        isFailing = false
     }
 
     /// Whether the node seems to be stopped or cut off. A renewal keeps half of its time for another node.
@@ -73,7 +78,7 @@ struct PendingSlotRequests {
     /// Handles an answer. Returns the request; nil if nobody waits for the answer.
     mutating func answered(_ number: UInt64, _ answer: SlotAnswer, now: ClockTime) -> SlotRequest? {
         switch answer {
-        case .granted, .givenBack, .unknown: (heardAt, isFailing) = (now, false)
+        case .granted, .givenBack, .unknown: noteWorkingNode(now: now)
         case .unavailable(.timeout): isFailing = true
         case .refused, .unavailable: break
         }
