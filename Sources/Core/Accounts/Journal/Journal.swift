@@ -215,6 +215,7 @@ package struct Journal: Sendable {
         case .addReader(let name): guard readers.move(name, to: 0) else { return .tooManyReaders }
         case .removeReader(let name): readers.remove(name)
         case .whenFull(let choice): whenFull = choice
+        case .closeRestore: break  // The replicated state has the restores.
         }
         outbox.free(through: readers.passed)
         dropExcess()

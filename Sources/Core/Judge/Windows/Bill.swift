@@ -51,6 +51,12 @@ package struct Bill: Equatable, Sendable, BitwiseCopyable {
         return new
     }
 
+    /// Whether an export may show the current window's start later than its own second. That takes several windows
+    /// that have ended in one second, and then the last of them is brief.
+    package func followsBriefWindow(per period: Period) -> Bool {
+        previous.end <= current.start && previous.end - previous.start < min(period.length / 2, 3_600_000_000_000)
+    }
+
     /// The bill of a counter with this end. If that is the previous window's, a step of the clock has joined the two.
     package func joined(ifEnding end: Int64) -> Bill {
         guard isFixed, current.end > end, previous.end == end else { return self }

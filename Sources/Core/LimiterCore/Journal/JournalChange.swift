@@ -1,6 +1,6 @@
 package import MillraceBasics
 
-/// A change of the journal's readers or of its setting.
+/// A change of the journal's readers or of its setting, or the end of a repair.
 public enum JournalChange: Hashable, Sendable {
     /// What a full outbox does.
     public enum WhenFull: String, CaseIterable, Sendable {
@@ -14,6 +14,9 @@ public enum JournalChange: Hashable, Sendable {
     case addReader(String)
     case removeReader(String)
     case whenFull(WhenFull)
+    /// Says that the calls which restores have lost are put back or given up, under this rule or else under all.
+    /// Exports then no longer fail.
+    case closeRestore(rule: String?)
 
     /// The name of a reader that gives none.
     public static let defaultReader: String = "default"
@@ -33,6 +36,9 @@ public enum JournalChange: Hashable, Sendable {
         case .addReader(let name), .removeReader(let name):
             writer.write(UInt8(self == .addReader(name) ? 2 : 3))
             writer.write(name)
+        case .closeRestore(let rule):
+            writer.write(UInt8(4))
+            writer.write(rule ?? "")
         }
     }
 
@@ -42,6 +48,9 @@ public enum JournalChange: Hashable, Sendable {
         case 1: self = .whenFull(.drop)
         case 2: self = .addReader(try reader.readString(limit: Self.maximumNameLength))
         case 3: self = .removeReader(try reader.readString(limit: Self.maximumNameLength))
+        case 4:
+            let rule: String = try reader.readString(limit: Rule.maximumNameLength)
+            self = .closeRestore(rule: rule.isEmpty ? nil : rule)
         case let kind: throw DecodingFailure("an unknown change \(kind) of the journal")
         }
     }

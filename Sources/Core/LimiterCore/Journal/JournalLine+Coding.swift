@@ -4,6 +4,7 @@ package import MillraceBasics
 //
 //     size: 4 | size of the names: 4 | mark of the key: 8 | erased: 1 | key, note, terms | kind, reason, time, ...
 //
+// The kind and the reason share a byte: the kind's lower four bits, its fifth bit, and the reason's three.
 // An erasure overwrites the mark and the names with zeros, so the line keeps its size.
 
 extension JournalLine {
@@ -19,7 +20,7 @@ extension JournalLine {
         CallNote.write(note, into: &writer)
         terms?.encode(into: &writer)
         writer.patch(UInt32(writer.count - start - JournalLine.headerBytes), at: start + 4)
-        writer.write(kind.rawValue << 4 | (reason?.rawValue ?? 0))
+        writer.write(kind.rawValue << 4 | (kind.rawValue & 16) >> 1 | (reason?.rawValue ?? 0))
         writer.write(at)
         writer.write(short: rule.utf8)
         writer.write(short: by.utf8)
@@ -31,6 +32,8 @@ extension JournalLine {
             writer.write(varying: abs(figures.credits))
             writer.write(varying: figures.creditsAfter)
             if let plan = figures.plan { writer.write(short: plan.utf8) }
+            assert(figures.row == nil || figures.plan != nil, "a row without its plan could not be read")
+            figures.row?.encode(into: &writer, window: figures.window)
         }
         writer.patch(UInt32(writer.count - start), at: start)
     }
@@ -41,9 +44,11 @@ extension JournalLine {
         let (_, isErased): (UInt64, Bool) = try (line.read(), line.readBool())
         var names = ByteReader(slice: try line.read(rawCount: Int(nameBytes)))
         let bits: UInt8 = try line.read()
-        guard let kind = Kind(rawValue: bits >> 4) else { throw DecodingFailure("a line of an unknown kind") }
+        guard let kind = Kind(rawValue: bits >> 4 | (bits & 8) << 1) else {
+            throw DecodingFailure("a line of an unknown kind")
+        }
         self.init(kind, at: try line.read(), rule: String(decoding: try line.readShort(), as: UTF8.self))
-        (by, reason) = (String(decoding: try line.readShort(), as: UTF8.self), Reason(rawValue: bits & 15))
+        (by, reason) = (String(decoding: try line.readShort(), as: UTF8.self), Reason(rawValue: bits & 7))
         if case let name = try names.readShort(), !name.isEmpty { key = Array(name) }
         (note, self.isErased) = (try CallNote.read(from: &names), isErased)
         if names.remaining > 0, !isErased { terms = try Terms(from: &names) }
@@ -54,6 +59,7 @@ extension JournalLine {
             usedAfter: line.readVarying(), credits: line.readVarying() * (signs & 2 == 0 ? 1 : -1),
             creditsAfter: line.readVarying())
         if line.remaining > 0 { figures?.plan = String(decoding: try line.readShort(), as: UTF8.self) }
+        if line.remaining > 0 { figures?.row = try Row(from: &line, window: second * 1_000_000_000) }
         try line.finish()
     }
 

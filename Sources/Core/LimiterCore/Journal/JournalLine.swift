@@ -12,6 +12,14 @@ public struct JournalLine: Hashable, Sendable {
         case terms
         /// A line that a restore had lost was put back.
         case replay
+        /// A request or a planned end has ended a window early, or has begun one.
+        case window
+        /// A row has got another limit, or the key has left the row's plan.
+        case limit
+        /// Tokens were granted for one window.
+        case grant
+        /// A plan has reached its planned end. The line has the key's new terms.
+        case planEnd
     }
 
     /// The reason for a break.
@@ -22,7 +30,8 @@ public struct JournalLine: Hashable, Sendable {
         case clock
         /// The cluster has begun from a backup. It has lost the lines that had this line's number or a later one.
         case restore
-        /// A key's new window has begun in the same second as the one before it.
+        /// A key's new window has begun in the same second as the one before it. Lines with a ``Row`` need no
+        /// such break.
         case window
         /// The rule's keys have become fingerprints, also in the lines that still wait.
         case hashed
@@ -30,7 +39,7 @@ public struct JournalLine: Hashable, Sendable {
 
     /// What has changed, and what the key has afterwards.
     public struct Figures: Hashable, Sendable {
-        /// The start of the window, rounded up to a second as in an export.
+        /// The start of the window as an export shows it, in whole seconds.
         public var window: Int64
         public var tokens: Int64
         /// The usage of the whole window, under all plans.
@@ -39,6 +48,8 @@ public struct JournalLine: Hashable, Sendable {
         public var creditsAfter: Int64
         /// The plan whose row gets the tokens; empty for the rule's own limits. Lines before log format 15 have none.
         public var plan: String?
+        /// Lines before log format 16 have none.
+        public var row: Row?
 
         public init(
             window start: Int64, tokens: Int64, usedAfter: Int64, credits: Int64, creditsAfter: Int64,
@@ -59,7 +70,7 @@ public struct JournalLine: Hashable, Sendable {
     public var note: CallNote?
     /// The author of an operator's change; otherwise empty.
     public var by: String = ""
-    /// Nil for an erasure, a break or terms.
+    /// Nil for an erasure, a break, terms or a planned end.
     public var figures: Figures?
     public var terms: Terms?
     public var reason: Reason?
