@@ -195,10 +195,13 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
     }
 
-    /// Takes an undo, or the progress or the end of a reservation. `remedy` follows an end that comes after the expiry:
-    /// an undo, or a charge of the used tokens, less those that the expiry has billed.
+    /// Takes a call that nobody waits for: an undo, a charge with an id, or a call about an open reservation. `remedy`
+    /// follows an end that comes after the expiry: an undo, or a charge of the used tokens, less those billed then.
     public mutating func submit(_ request: PendingRequest, ifExpired remedy: PendingRequest?, sink: Int, now: ClockTime)
     {
+        if let directory, request.idempotencyKey != nil, let call = NamedCall(request, in: directory), call.isCharge {
+            return passed.add(owed: call, now: now)
+        }
         guard let remedy, let directory else { return submit([request], sink: sink, now: now) }
         route(request, ifExpired: NamedCall(remedy, in: directory), sink: sink, now: now)
     }
@@ -213,8 +216,11 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         guard isConnected || waits, let call = holder.named(request) else {
             return holder.submit(request, sink: sink, now: now)
         }
-        if node == nil, now - lastNodeAt > configuration.isolation, call.isAutomaticAcquire, request.needsCluster {
-            return passed.turnAway(call, for: (request, sink), .isolated, now: now)
+        // An id that the client has added by itself must not make each call of an outage wait.
+        if node == nil, now - lastNodeAt > configuration.isolation, call.idempotencyKey?.isAutomatic == true,
+            call.kind == .acquire || request.mayBeShed && !request.needsCluster
+        {
+            return passed.decideAlone(call, for: (request, sink), now: now)
         }
         holder.makeWay(for: request, store: store, now: now)
         passed.add(call, for: (request, sink), ifExpired: remedy, now: now)

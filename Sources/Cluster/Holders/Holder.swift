@@ -177,7 +177,7 @@ public struct Holder: ~Copyable {
     ) {
         // It must not overtake an earlier call for several permits.
         if callers.hasReadyCalls { advanceReadyCalls(store: store, replica: replica, now: now) }
-        guard let waiting = take(call: request, sink: sink, now: now), !endsHere(waiting, now: now) else { return }
+        guard let waiting = take(call: request, sink: sink, now: now), !answersHere(waiting, now: now) else { return }
         if waiting.isUsualCall {
             if !request.bucket.isInLog, let directory {
                 waiting.request.bucket = directory.inLog(request.bucket, key: request.keyBytes)
@@ -209,15 +209,22 @@ public struct Holder: ~Copyable {
         return nil
     }
 
-    /// Answers a call that ends a reservation which is kept here. A client knows no other reservations.
-    private mutating func endsHere(_ waiting: WaitingRequest, now: ClockTime) -> Bool {
-        guard case .end(let id, let actual)? = waiting.request.joint?.kind else { return false }
-        expireReservations(now: now)
-        let ended: JointAnswer? = reservations.end(id, actual: actual) {
-            $0.settle(used: $1, accounts: &accounts, callers: &callers, now: now)
+    /// Answers a call that ends or renews a reservation which is kept here. A client knows no other reservations.
+    private mutating func answersHere(_ waiting: WaitingRequest, now: ClockTime) -> Bool {
+        let answer: JointAnswer?
+        switch waiting.request.joint?.kind {
+        case .end(let id, let actual)?:
+            expireReservations(now: now)
+            answer = reservations.end(id, actual: actual) {
+                $0.settle(used: $1, accounts: &accounts, callers: &callers, now: now)
+            }
+        case .renew(let id)?:
+            expireReservations(now: now)
+            answer = reservations.renew(id, now: now)
+        default: return false
         }
-        guard ended != nil || role.isClient else { return false }
-        callers.answer(waiting, .admitted(limit: 0), ended ?? JointAnswer(end: .notOpen))
+        guard answer != nil || role.isClient else { return false }
+        callers.answer(waiting, .admitted(limit: 0), answer ?? JointAnswer(end: .notOpen))
         return true
     }
 
@@ -233,7 +240,7 @@ public struct Holder: ~Copyable {
         if request.isDirect {
             // An embedded client has these calls only without a node, or from a node that lacks their rules.
             precondition(role.isClient, "a node's direct call has taken the wrong lane")
-            guard !endsHere(waiting, now: now) else { return }
+            guard !answersHere(waiting, now: now) else { return }
             guard waiting.reserves, request.idempotencyKey == nil else {
                 return callers.turnAway(waiting, .starting, now: now)
             }
@@ -418,7 +425,7 @@ public struct Holder: ~Copyable {
             call.permits.span.forEachInPlace { receive($1, to: number + UInt64($0), store: store, now: now) }
         case .ended(let ended):
             if accounts.closeTurn(number, now: now), let ended { settle(ended, store: store, now: now) }
-        case .notEnded, .undone, .progressed, .changed, .journal, .plain, .unheard:
+        case .notEnded, .undone, .progressed, .renewed, .changed, .journal, .plain, .unheard:
             preconditionFailure("no operation of an open account comes to \(outcome)")
         }
     }
@@ -641,9 +648,10 @@ public struct Holder: ~Copyable {
         }
         switch call.kind {
         case .end(let id, _) where reservations.contains(id): return nil
+        case .renew(let id) where reservations.contains(id): return nil
         case _ where request.idempotencyKey != nil: return NamedCall(request, in: directory)
         case .acquire where call.permits.count == 1 || call.permits.allSatisfy(\.bucket.isInLog): return nil
-        case .acquire, .charge, .reserve, .end, .progress, .undo: return NamedCall(request, in: directory)
+        case .acquire, .charge, .reserve, .end, .progress, .renew, .undo: return NamedCall(request, in: directory)
         }
     }
 

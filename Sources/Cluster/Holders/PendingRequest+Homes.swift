@@ -12,7 +12,7 @@ extension PendingRequest {
     package var isDirect: Bool {
         guard idempotencyKey == nil else { return true }
         return switch joint?.kind {
-        case .reserve?, .progress?, .end?, .undo?: true
+        case .reserve?, .progress?, .renew?, .end?, .undo?: true
         case .acquire?, .charge?, nil: false
         }
     }
@@ -21,7 +21,7 @@ extension PendingRequest {
     package var mayBeShed: Bool {
         switch joint?.kind {
         case .acquire?, .reserve?: true
-        case .charge?, .progress?, .end?, .undo?: false
+        case .charge?, .progress?, .renew?, .end?, .undo?: false
         case nil: purpose == .take
         }
     }

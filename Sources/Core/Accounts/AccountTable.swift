@@ -281,6 +281,7 @@ package struct AccountTable: ~Copyable {
         case .progress(let id, let used):
             if let obstacle = books.holds.obstacle(to: used, of: id) { return .notEnded(obstacle) }
             return .progressed(books.holds.noteProgress(used, of: id))
+        case .renew(let id): return books.holds.renew(id, at: clock)
         case .undo(let undo): return UndoStep(undo, at: books.now).apply(&books, &calls)
         case .acknowledge(let last, let reader): return .journal(books.journal.acknowledge(through: last, by: reader))
         case .changeJournal(let change): return .journal(books.journal.apply(change))

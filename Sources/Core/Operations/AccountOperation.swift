@@ -13,6 +13,8 @@ public enum AccountOperation: Hashable, Sendable {
     case end(reservation: UInt64, actual: ActualCosts, id: CallID? = nil, labels: CallNote? = nil)
     /// Notes what was used of a reservation so far.
     case progress(reservation: UInt64, used: ActualCosts)
+    /// Puts off the expiry of a reservation: see ``Renewal``. Only log format 16 has it.
+    case renew(reservation: UInt64)
     indirect case undo(Undo)
     /// A reader of the journal has the lines up to this number.
     case acknowledge(through: UInt64, reader: String = JournalChange.defaultReader)
@@ -73,7 +75,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .giveUp(let turn): turn.account
         case .undo(let undo): undo.keys[0].account
         case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .progress, .acknowledge, .changeJournal, .release:
+            .forgetNotices, .progress, .renew, .acknowledge, .changeJournal, .release:
             nil
         }
     }
@@ -87,7 +89,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
         case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .giveUp, .progress, .undo, .acknowledge, .changeJournal, .release:
+            .forgetNotices, .giveUp, .progress, .renew, .undo, .acknowledge, .changeJournal, .release:
             return nil
         }
         return switch limits {

@@ -10,9 +10,11 @@ public enum AccountOutcome: Hashable, Sendable {
     case changed(KeyAnswer)
     /// To the end of a reservation or a turn; nil if the turn was not open, or stays so.
     indirect case ended(EndedReservation?)
-    /// To the end or the progress of a reservation, if that has changed nothing.
+    /// To the end, the progress or the renewal of a reservation, if that has changed nothing.
     case notEnded(IneffectiveEnd)
     case progressed(ProgressOutcome)
+    /// To a renewal, with the nanoseconds until its reservation expires.
+    case renewed(lifeLeft: Int64)
     case undone(UndoOutcome)
     indirect case journal(JournalAnswer)
     /// To plain commands that were executed, one for each.

@@ -97,6 +97,30 @@ struct ClientCorrectionTests {
         #expect(client.runtime.waitingCount == 0)
     }
 
+    @Test(arguments: [true, false]) func anOwedChargeIsRepeatedUntilANodeConfirmsIt(isList: Bool) throws {
+        let permit: JointCall.Permit = client.permit("api")
+        let charge = isList ? Call(charging: [permit, permit]) : Call(charging: 2, to: permit.bucket, key: permit.key)
+        client.runtime.disconnected()
+        client.runtime.submit(
+            charge.idempotent(by: IdempotencyKey("a")).request, ifExpired: nil, sink: 0, now: client.now)
+        client.pass(600 * second)
+        try client.connect()
+        try reply(.unavailable(.timeout, limit: 10))
+        client.pass(2 * second)
+        #expect(client.calls.count == 2 && client.calls[0].call == client.calls[1].call)
+        try admit()
+        #expect(client.runtime.waitingCount == 0)
+    }
+
+    @Test(arguments: [("api", .unavailable), ("lax", .allowed)] as [(String, Decision.Outcome)])
+    func anAutomaticIDMakesNoCallWaitInAnOutage(rule: String, outcome: Decision.Outcome) throws {
+        client.runtime.disconnected()
+        client.pass(10 * second)
+        let call = Call(taking: 2, from: client.permit(rule).bucket, key: [1])
+        client.submit(call.idempotent(by: IdempotencyKey("a")?.automatic).attempted(as: attempt))
+        #expect(client.outcomes == [outcome] && client.runtime.waitingCount == 0)
+    }
+
     @Test func progressReplacesEarlierProgress() throws {
         client.submit(try identified(Call(reserving: [client.permit("api")], id: 7, life: second).billingProgress()))
         #expect(try lastRequest().billsProgress)

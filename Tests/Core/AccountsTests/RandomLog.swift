@@ -188,6 +188,9 @@ struct RandomLog: ~Copyable {
         if one(in: 3), !invoked.isEmpty, case let (call, rule) = random.pick(Array(invoked.suffix(4))) {
             return [call.undo(ledger, rule: rule)]
         }
+        if format >= 16, one(in: 5), !reservations.isEmpty {
+            return [.renew(reservation: random.pick(reservations).id)]
+        }
         if one(in: 4), let id = reservations.last?.id {
             return [.progress(reservation: id, used: .all(random.pick([1, 7])))]
         }
@@ -394,6 +397,7 @@ struct RandomLog: ~Copyable {
             case .notEnded(.expired(let billed)), .progressed(.noted(let billed)): writer.write("\(billed)")
             case .undone(let outcome): writer.write(outcome.rawValue)
             case .notEnded(.tooManyLabels): writer.write("too many labels")
+            case .renewed(let left): writer.write(left)
             case .progressed, .journal: writer.write("other")
             case .plain(let results):
                 for result in results { writer.write("\([result.number, result.left, result.other]) \(result.isDone)") }

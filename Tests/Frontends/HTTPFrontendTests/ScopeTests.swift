@@ -15,6 +15,7 @@ import Testing
         ("POST", "/v1/reserve/x/cancel", "", "decide"), ("POST", "/v1/GetRateLimits", "{}", "decide"),
         ("POST", "/v1/charge", AcquireTests.call, "decide"), ("POST", "/v1/undo", AcquireTests.call, "decide"),
         ("POST", "/v1/batch", "{}", "decide"),
+        ("POST", "/v1/reserve/x/renew", "", "decide"),
         ("POST", "/v1/reserve/x/progress", "{}", "decide"), ("GET", "/v1/journal", "", "journal"),
         ("POST", "/v1/journal/acknowledge", "{}", "journal"), ("GET", "/v1/journal/readers", "", "journal"),
         ("DELETE", "/v1/journal/readers/x", "", "journal"), ("PUT", "/v1/journal/settings", "{}", "admin"),

@@ -135,7 +135,7 @@ struct Callers: ~Copyable {
         if !isConflict { decision = decision.showing(.replayed) }
         switch isConflict ? nil : waiting.request.joint?.kind {
         case .reserve?: (joint.reservation, joint.fate) = (earlier.firstResult, earlier.fate)
-        case .charge?, .end?, .progress?, .undo?: break
+        case .charge?, .end?, .progress?, .renew?, .undo?: break
         case .acquire?, nil:
             guard !isConflict, waiting.request.purpose != .charge, let view = permits.first?.account?.view else {
                 break

@@ -12,6 +12,11 @@ extension JointAnswer {
         self.progress = progress
     }
 
+    init(lifeLeft: Int64) {
+        self.init()
+        self.lifeLeft = lifeLeft
+    }
+
     /// The answer to the end of a reservation. It has one result for each number in `actual`.
     init(_ actual: ActualCosts, results: [EndedReservation.Result]) {
         let rests: [Int64] = results.indices.map { results[$0].tokens - actual[$0] }
@@ -21,7 +26,7 @@ extension JointAnswer {
         if actual.list != nil { returned = rests }
     }
 
-    /// The answer to a progress or an end that has changed nothing. Nil if it replays an end for another kind of call.
+    /// The answer to a call about a reservation that has changed nothing. Nil if it replays an end for another call.
     init?(_ ineffective: IneffectiveEnd, to kind: JointCall.Kind?) {
         switch ineffective {
         case .notOpen(let earlier):

@@ -7,7 +7,13 @@ import MillraceOperations
 /// Only their quotas get the rest back, and not their rates. The methods that end one call `settle` with each permit
 /// and the tokens that it has used.
 struct LocalReservations: ~Copyable {
-    private var open = ReservationTable<(permits: [PermitProgress], billsProgress: Bool)>(capacity: 65_536)
+    private struct Kept {
+        let permits: [PermitProgress]
+        let billsProgress: Bool
+        let start: ClockTime
+    }
+
+    private var open = ReservationTable<Kept>(capacity: 65_536)
 
     func contains(_ id: UInt64) -> Bool { open.contains(id) }
 
@@ -15,7 +21,7 @@ struct LocalReservations: ~Copyable {
     mutating func keep(_ call: OpenCall, now: ClockTime) -> Bool {
         let (id, life, caller) = call.reservation!
         let entry = ReservationTable.Entry(
-            (permits: call.permits, billsProgress: call.waiting.request.billsProgress),
+            Kept(permits: call.permits, billsProgress: call.waiting.request.billsProgress, start: now),
             keys: call.permits.map(\.request.bucket.id), rule: call.permits[0].request.bucket.ruleHash,
             address: caller, deadline: (Amount(now.ns) + life).value)
         return open.add(entry, as: id)
@@ -26,6 +32,14 @@ struct LocalReservations: ~Copyable {
             // Only the log takes reports of progress.
             for permit in local.value.permits { settle(permit, local.value.billsProgress ? 0 : permit.request.cost) }
         }
+    }
+
+    /// Renews a reservation if it is kept here. Returns nil if it is not.
+    mutating func renew(_ id: UInt64, now: ClockTime) -> JointAnswer? {
+        guard let start = open[id]?.start else { return nil }
+        let deadline: Int64 = Renewal.deadline(after: open.deadline(of: id), start: start.ns, now: now.ns)
+        open.postpone(id, until: deadline)
+        return JointAnswer(lifeLeft: deadline - now.ns)
     }
 
     /// Ends a reservation if it is kept here. Returns nil if it is not.

@@ -5,8 +5,8 @@ import MillraceOperations
 ///
 /// A call with an idempotency key is repeated over a new connection. If its caller is not admitted in the end,
 /// although an attempt may have counted, it is undone. A *correction* changes what an earlier call has counted: an
-/// undo, the progress or the end of a reservation, or the charge that follows a late end. It is repeated until a node
-/// confirms it, for up to an hour. No other call is sent twice.
+/// undo, the progress or the end of a reservation, or a charge that nobody waits for. It is repeated until a node
+/// confirms it, for up to an hour. No other call is sent twice, not even a renewal: the next one follows soon.
 struct PassedCalls {
     typealias Submitted = (request: PendingRequest, sink: Int)
 
@@ -19,15 +19,16 @@ struct PassedCalls {
         var followers: [Submitted] = []
         /// For the end of a reservation: the correction that follows if the reservation has expired.
         var remedy: NamedCall?
-        var isRemedy: Bool = false
+        /// Whether no caller waits for it, who could repeat it.
+        var isInBackground: Bool = false
         /// Whether an attempt may have counted without a reply that says so.
         var isInDoubt: Bool = false
 
         var isCorrection: Bool {
             switch call.kind {
             case .end, .progress, .undo: true
-            case .acquire, .reserve: false
-            case .charge: isRemedy
+            case .reserve, .renew: false
+            case .acquire, .charge: isInBackground && call.isCharge
             }
         }
 
@@ -80,6 +81,11 @@ struct PassedCalls {
         add(Pending(call: call, since: now, caller: caller, remedy: remedy), now: now)
     }
 
+    /// Takes a charge that has got no verdict, and whose caller has gone on.
+    mutating func add(owed charge: NamedCall, now: ClockTime) {
+        add(Pending(call: charge, since: now, isInBackground: true), now: now)
+    }
+
     private mutating func add(_ call: Pending, now: ClockTime) {
         var new: Pending = call
         switch new.call.kind {
@@ -109,10 +115,10 @@ struct PassedCalls {
         return true
     }
 
-    /// Answers a call that is not sent.
-    mutating func turnAway(_ call: NamedCall, for caller: Submitted, _ cause: Decision.Cause, now: ClockTime) {
-        var refused = Pending(call: call, since: now, caller: caller)
-        fail(&refused, cause, now: now)
+    /// Lets `onIsolation` answer a call that is not sent.
+    mutating func decideAlone(_ call: NamedCall, for caller: Submitted, now: ClockTime) {
+        var unsent = Pending(call: call, since: now, caller: caller)
+        fail(&unsent, .isolated, now: now)
     }
 
     /// Lets the cluster forget these automatic ids, unless they must keep an earlier attempt out.
@@ -162,7 +168,7 @@ struct PassedCalls {
         answer(&call, decision, joint, now: now)
         if call.isCorrection, !call.isConfirmed(by: decision, joint) { keep(call, as: number) }
         if joint.earlierEnd == .expired, let remedy = call.remedy?.rest(after: joint.billed) {
-            add(Pending(call: remedy, since: now, isRemedy: true), now: now)
+            add(Pending(call: remedy, since: now, isInBackground: true), now: now)
         }
         return request
     }
@@ -192,7 +198,7 @@ struct PassedCalls {
             if wasSent { call.isInDoubt = true }
             fail(&call, .timeout, now: now)
             // A late reply to a call with an idempotency key would change nothing.
-            let awaitsReply: Bool = wasSent && call.call.idempotencyKey == nil
+            let awaitsReply: Bool = wasSent && call.call.idempotencyKey == nil && call.call.kind.usesLateReply
             guard awaitsReply || call.isCorrection, now - call.since < JointCall.maximumLife else { continue }
             keep(call, as: number)
             if wasSent { sent.insert(number) } else { unsent.insert(number) }
@@ -231,9 +237,9 @@ struct PassedCalls {
 
     private mutating func fail(_ call: inout Pending, _ cause: Decision.Cause, now: ClockTime) {
         guard let request = call.caller?.request else { return }
-        let isCharge: Bool = call.call.kind == .charge || request.purpose == .charge
+        let isCharge: Bool = call.call.isCharge
         let decisions: [Decision] = (request.joint?.permits.map(\.bucket) ?? [request.bucket]).map { bucket in
-            guard cause == .timeout, bucket.onIsolation == .allow, !isCharge else {
+            guard cause != .overloaded, bucket.onIsolation == .allow, !isCharge else {
                 return .unavailable(cause, limit: bucket.burst)
             }
             var decision = Decision.admitted(limit: bucket.burst)
@@ -257,4 +263,9 @@ struct PassedCalls {
                 sink: sink, number: request.number, decision: decision, joint: request.joint == nil ? nil : joint,
                 arrived: call.since))
     }
+}
+
+extension JointCall.Kind {
+    /// Whether a reply still matters after the call has timed out. That of a renewal must not delay a shutdown.
+    fileprivate var usesLateReply: Bool { if case .renew = self { false } else { true } }
 }

@@ -217,6 +217,7 @@ struct DirectCalls: ~Copyable {
             callers.answer(waiting, Decision.admitted(limit: 0).showing(isReplayed ? .replayed : .admitted), joint)
         case .undone(let undo): callers.answer(waiting, .admitted(limit: 0), JointAnswer(undo))
         case .progressed(let progress): callers.answer(waiting, .admitted(limit: 0), JointAnswer(progress))
+        case .renewed(let left): callers.answer(waiting, .admitted(limit: 0), JointAnswer(lifeLeft: left))
         case .changed, .journal, .plain, .unheard: preconditionFailure("no call comes to \(outcome)")
         }
     }
@@ -354,7 +355,7 @@ struct DirectCalls: ~Copyable {
 }
 
 extension AccountOperation {
-    /// The operation for an undo, or for the progress or the end of a reservation; nil for any other call.
+    /// The operation for an undo, or for the progress, renewal or end of a reservation; nil for any other call.
     fileprivate init?(correcting request: PendingRequest, in directory: RuleDirectory?) {
         guard let call = request.joint else { return nil }
         switch call.kind {
@@ -362,6 +363,7 @@ extension AccountOperation {
         case .end(let id, let actual):
             self = .end(reservation: id, actual: actual, id: CallID(of: request), labels: request.note)
         case .progress(let id, let used): self = .progress(reservation: id, used: used)
+        case .renew(let id): self = .renew(reservation: id)
         case .undo:
             let keys: [Undo.Key] = call.permits.map { permit in
                 Undo.Key(

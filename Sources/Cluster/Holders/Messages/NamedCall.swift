@@ -57,8 +57,8 @@ public struct NamedCall: Hashable, Sendable {
         (idempotencyKey, attempt, note) = (request.idempotencyKey, request.attempt, request.note)
     }
 
-    /// Whether the client has given an id to an acquire by itself.
-    var isAutomaticAcquire: Bool { kind == .acquire && idempotencyKey?.isAutomatic == true }
+    /// Whether it reports tokens that were used without asking.
+    var isCharge: Bool { kind == .charge || wait == -1 }
 
     /// The call that takes this invocation back; nil if it is none that can be undone.
     var undo: NamedCall? {
@@ -129,6 +129,11 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(UInt8(used.list == nil ? 5 : 6))
             writer.write(id)
             used.encode(into: &writer)
+        case .renew(let id):
+            // A node of 0.6.0 takes this for a progress of 0, which changes nothing. The form below tells them apart.
+            writer.write(UInt8(5))
+            writer.write(id)
+            ActualCosts.all(0).encode(into: &writer)
         case .undo: writer.write(UInt8(7))
         }
         writer.write(each: permits) { writer, permit in
@@ -140,7 +145,8 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(permit.isForRepeats)
         }
         let hasMore: Bool = idempotencyKey != nil && (attempt != nil || note != nil || billsProgress)
-        writer.write(UInt8(idempotencyKey != nil ? (hasMore ? 2 : 1) : note != nil ? 4 : billsProgress ? 3 : 0))
+        let isMarked: Bool = if case .renew = kind { true } else { billsProgress }
+        writer.write(UInt8(idempotencyKey != nil ? (hasMore ? 2 : 1) : note != nil ? 4 : isMarked ? 3 : 0))
         idempotencyKey?.encode(into: &writer)
         if idempotencyKey == nil, note != nil { CallNote.write(note, into: &writer) }
         if hasMore {
@@ -195,6 +201,10 @@ public struct NamedCall: Hashable, Sendable {
             return
         }
         guard form <= 3 else { throw DecodingFailure("an idempotency key of the form \(form)") }
+        if form == 3, case .progress(let id, .all(0)) = kind {
+            kind = .renew(id: id)
+            return
+        }
         billsProgress = form == 3
         if form == 1 || form == 2 { idempotencyKey = try IdempotencyKey(from: &reader) }
         guard form == 2 else { return }

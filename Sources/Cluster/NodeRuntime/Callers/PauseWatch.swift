@@ -41,7 +41,7 @@ extension PendingRequest {
         guard let joint else { return purpose == .take && cost > 0 && !bucket.isShadow && directory.isMetered(bucket) }
         return switch joint.kind {
         case .acquire, .reserve: directory.isMetered(joint.permits.filter { !$0.bucket.isShadow })
-        case .charge, .end, .progress, .undo: false
+        case .charge, .end, .progress, .renew, .undo: false
         }
     }
 }

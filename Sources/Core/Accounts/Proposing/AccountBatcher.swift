@@ -70,7 +70,7 @@ package struct AccountBatcher: Sendable {
         func isLate(by timeouts: Timeouts, at now: ClockTime) -> Bool {
             guard now - since > timeouts.request else { return false }
             return switch operation {
-            case .request, .call, .lockOut, .end, .progress, .undo, .plain, .forgetIDs, .forgetWindows,
+            case .request, .call, .lockOut, .end, .progress, .renew, .undo, .plain, .forgetIDs, .forgetWindows,
                 .forgetNotices, .release:
                 true
             case .change, .setClock, .readClock, .acknowledge, .changeJournal:
@@ -198,6 +198,7 @@ package struct AccountBatcher: Sendable {
                 call.use = .check
                 operation = .end(reservation: id, actual: actual, id: call, labels: labels)
             }
+        case .renew where table.semantics.lacksAudit: return AccountOutcome(.notUpgraded, of: operation)
         case .undo(var undo):
             if budget.hasID(besides: recentIDs.count(of: undo.keys[0].rule, at: now)) {
                 takes.ids = 1
@@ -503,7 +504,7 @@ extension AccountOperation {
     fileprivate var onlyTakes: Bool {
         switch self {
         case .call(let call): call.permits.allSatisfy { $0.purpose == .take }
-        case .release: true
+        case .release, .renew: true
         default: false
         }
     }

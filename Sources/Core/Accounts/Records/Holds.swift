@@ -62,10 +62,13 @@ package struct Holds: Sendable {
 
     /// Why a reservation cannot take these numbers; nil if it can.
     func obstacle(to numbers: ActualCosts, of id: UInt64) -> IneffectiveEnd? {
-        guard let count = open[id]?.parts.count else {
-            return past.billed[id].map { .expired(billed: $0) } ?? .notOpen(past[id])
-        }
+        guard let count = open[id]?.parts.count else { return absence(of: id) }
         return numbers.fits(permits: count) ? nil : .wrongLength(permits: count)
+    }
+
+    /// What is known of a reservation that is not open.
+    private func absence(of id: UInt64) -> IneffectiveEnd {
+        past.billed[id].map { .expired(billed: $0) } ?? .notOpen(past[id])
     }
 
     // MARK: Changes
@@ -75,6 +78,22 @@ package struct Holds: Sendable {
         var reserved: Reserved = open[id]!
         defer { open.replace(id, with: reserved) }
         return reserved.noteProgress(used)
+    }
+
+    /// Its life grows with its deadline, so that their difference stays its start.
+    mutating func renew(_ id: UInt64, at clock: ClusterClock) -> AccountOutcome {
+        guard var reserved = open[id] else { return .notEnded(absence(of: id)) }
+        let old: Int64 = open.deadline(of: id)
+        let new: Int64 = min(
+            Renewal.deadline(after: old, start: old - reserved.life, now: clock.steady), Period.latestTime)
+        if new > old {
+            tally(reserved, until: old, isOpen: false)
+            reserved.life += new - old
+            open.replace(id, with: reserved)
+            open.postpone(id, until: new)
+            tally(reserved, until: new, isOpen: true)
+        }
+        return .renewed(lifeLeft: max(0, new - clock.steady))
     }
 
     /// Returns false if too many are open.

@@ -25,7 +25,7 @@ public struct Call: Sendable {
     /// Whether a refusal must say where each permit stands.
     private(set) var describesAll: Bool = false
 
-    /// The life of a reservation whose caller names none, in milliseconds.
+    /// The life of a reservation whose caller names none, and after a renewal, in milliseconds.
     package static let defaultTTL: Int64 = 60_000
     /// The longest life of a reservation, in milliseconds.
     package static let maximumTTL: Int64 = JointCall.maximumLife / 1_000_000
@@ -108,6 +108,9 @@ public struct Call: Sendable {
         precondition(used.list?.count ?? 0 <= JointCall.maximumPermits, "too many numbers")
         request = PendingRequest(JointCall(.progress(id: id, used: used.clamped)), number: 0)
     }
+
+    /// Makes an open reservation last for a minute from now, but not beyond an hour from its start.
+    public init(renewing id: UInt64) { request = PendingRequest(JointCall(.renew(id: id)), number: 0) }
 
     /// Takes back the acquire or the reservation that an invocation has made for these permits. It moves no rule.
     public init(undoing permits: [JointCall.Permit], key: IdempotencyKey, attempt: Attempt) {

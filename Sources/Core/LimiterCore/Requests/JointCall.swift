@@ -37,6 +37,8 @@ public final class JointCall: Sendable {
         case end(id: UInt64, actual: ActualCosts)
         /// Tells an open reservation how many tokens were used so far. It has no permits.
         case progress(id: UInt64, used: ActualCosts)
+        /// Puts off the expiry of an open reservation. It has no permits.
+        case renew(id: UInt64)
         /// Takes back the acquire or the reservation with these permits, and with its request's id and attempt.
         case undo
     }
@@ -65,7 +67,7 @@ public final class JointCall: Sendable {
         let hasPermits: Bool =
             switch kind {
             case .acquire, .charge, .reserve, .undo: true
-            case .end, .progress: false
+            case .end, .progress, .renew: false
             }
         precondition(
             permits.isEmpty != hasPermits && permits.count <= JointCall.maximumPermits,
@@ -96,7 +98,7 @@ public struct JointAnswer: Equatable, Sendable {
     public var decisions: [Decision]
     /// The permit whose decision is that of the call.
     public var deciding: Int
-    /// For the end of a reservation, unless the call's decision is unavailable. Progress may get the last two cases.
+    /// For the end of a reservation, unless the call's decision is unavailable. Progress or a renewal can get one.
     public var end: End?
     /// If the actual costs were a list, the tokens that each permit gets back. A permit that has used 5 more than it
     /// had reserved has -5.
@@ -114,6 +116,8 @@ public struct JointAnswer: Equatable, Sendable {
     public var billed: [Int64] = []
     /// For the progress of an open reservation.
     public var progress: ProgressOutcome?
+    /// For the renewal of an open reservation: the nanoseconds until it expires.
+    public var lifeLeft: Int64?
     /// For an undo, unless the call's decision is unavailable or a conflict.
     public var undo: UndoOutcome?
 

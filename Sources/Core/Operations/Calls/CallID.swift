@@ -34,7 +34,7 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
         guard let key = request.idempotencyKey else { return nil }
         let kind: Kind =
             switch request.joint?.kind {
-            case .end?, .progress?: .end
+            case .end?, .progress?, .renew?: .end
             case .reserve?: .reserve
             case .charge?: .charge
             case .acquire?, .undo?, nil: request.purpose == .charge ? .charge : .take

@@ -93,8 +93,9 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     /// still taken.
     @inlinable package mutating func takeExpired(at time: Int64, most: Int = .max) -> [Entry] {
         var expired: [Entry] = []
-        while expired.count < most, let id = deadlines.takeDue(at: ClockTime(ns: time)) {
-            if let entry = open[id], entry.deadline <= time { expired.append(take(id)!) }
+        while expired.count < most, let due = deadlines.earliest, let id = deadlines.takeDue(at: ClockTime(ns: time)) {
+            // A table from a snapshot lacks the deadlines from before a renewal, so they must not decide the order.
+            if let entry = open[id], entry.deadline == due.ns { expired.append(take(id)!) }
         }
         guard count > capacity / 4 else { return expired }
         while expired.count < most, let id = staleTimes.takeDue(at: ClockTime(ns: time)) {
@@ -124,6 +125,13 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     @inlinable package mutating func replace(_ id: UInt64, with value: Value, keys: [BucketID]) {
         var entry: Entry = take(id)!
         (entry.value, entry.keys) = (value, keys)
+        _ = insert(entry, as: id)
+    }
+
+    /// Gives a reservation another deadline. It keeps its places.
+    @inlinable package mutating func postpone(_ id: UInt64, until deadline: Int64) {
+        var entry: Entry = take(id)!
+        entry.deadline = deadline
         _ = insert(entry, as: id)
     }
 

@@ -150,6 +150,9 @@ extension ByteWriter {
             write(id)
             write(used.list != nil)
             used.encode(into: &self)
+        case .renew(let id):
+            write(UInt8(28))
+            write(id)
         case .undo(let undo):
             write(UInt8(21))
             undo.encode(into: &self)
@@ -227,6 +230,7 @@ extension ByteReader {
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
         case 20: return .progress(reservation: try read(), used: try ActualCosts(from: &self, isList: try readBool()))
+        case 28: return .renew(reservation: try read())
         case 21: return .undo(try Undo(from: &self))
         case 22: return .acknowledge(through: try read())
         case 24: return try .acknowledge(through: read(), reader: readString(limit: JournalChange.maximumNameLength))

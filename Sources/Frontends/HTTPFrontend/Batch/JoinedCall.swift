@@ -6,9 +6,9 @@ import NIOCore
 struct JoinedCall: CallHead {
     /// The value of `do`.
     enum Kind: String, CaseIterable {
-        case acquire, reserve, charge, commit, cancel, progress, undo
+        case acquire, reserve, charge, commit, cancel, progress, renew, undo
 
-        var namesReservation: Bool { self == .commit || self == .cancel || self == .progress }
+        var namesReservation: Bool { self == .commit || self == .cancel || self == .progress || self == .renew }
         var takesTokens: Bool { self == .acquire || self == .reserve || self == .charge }
     }
 
@@ -43,7 +43,8 @@ struct JoinedCall: CallHead {
         guard kind.namesReservation == (members.reservation != nil) else {
             throw .malformed(
                 "a call with \"do\":\"\(kind)\" \(kind.namesReservation ? "needs" : "takes no") 'id'",
-                remedy: "name the reservation of a commit, a cancel or progress as 'id', and a call as 'idempotencyKey'"
+                remedy:
+                    "name the reservation of commit, cancel, progress or renew as 'id', and a call as 'idempotencyKey'"
             )
         }
         (self.kind, self.body, self.acceptsProblem) = (kind, body, acceptsProblem)

@@ -14,7 +14,7 @@ struct CallRoute: Sendable {
         (self.acquirer, self.channel, address) = (acquirer, channel, channel.remoteAddress?.countedAddress ?? "")
     }
 
-    /// `reservation` is the id that a commit, a cancel or progress names.
+    /// `reservation` is the id that a commit, a cancel, progress or a renewal names.
     func respond(_ kind: JoinedCall.Kind, of reservation: String, _ head: some CallHead, _ body: ByteBuffer)
         async throws
         -> Response
@@ -49,6 +49,7 @@ struct CallRoute: Sendable {
         case .commit: try Reserver(acquirer: acquirer).commit(reservation, body, for: head)
         case .cancel: try Reserver(acquirer: acquirer).settle(reservation, actual: .all(0), for: head)
         case .progress: try Reserver.progress(reservation, body)
+        case .renew: try Reserver.renew(reservation)
         case .undo: try Undoer(acquirer: acquirer).undo(body, for: head)
         }
     }

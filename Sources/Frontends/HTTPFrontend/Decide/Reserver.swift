@@ -81,13 +81,26 @@ struct Reserver: Sendable {
                 status: .unprocessableContent, name: "no-progress", title: "The reservation takes no progress",
                 detail: "its expiry bills all its tokens; nothing was changed",
                 remedy: #"reserve without "onExpiry":"all""#)
-        case (nil, .notOpen?):
-            var problem: Problem = Reserver.notOpen(id, since: joint.earlierEnd, billed: joint.billed)
-            if joint.earlierEnd == .expired { problem.remedy = "commit what was used, within an hour of the expiry" }
-            throw problem
+        case (nil, .notOpen?): throw Reserver.endedDuringWork(id, joint)
         case (nil, .wrongLength(let permits)?): throw Reserver.wrongLength(used, field: "used", permits: permits)
         case (nil, _): throw .unconfirmed("the progress", cause: answer.decision.cause)
         }
+    }
+
+    // MARK: Renewal
+
+    /// Puts off the expiry of a reservation.
+    static func renew(_ id: String) throws(Problem) -> CheckedCall {
+        CheckedCall(Call(renewing: try number(id))) { answer throws(Problem) in try reply(to: answer, renewalOf: id) }
+    }
+
+    private static func reply(to answer: Call.Answer, renewalOf id: String) throws(Problem) -> Reply {
+        let joint: JointAnswer = answer.joint ?? JointAnswer()
+        if joint.end == .notOpen { throw Reserver.endedDuringWork(id, joint) }
+        guard let left = joint.lifeLeft else { throw .unconfirmed("the renewal", cause: answer.decision.cause) }
+        var json = JSONText()
+        json.object { $0.field("ttlMs", left / 1_000_000) }
+        return .json(json.buffer, isReplayed: false)
     }
 
     // MARK: Settling
@@ -176,6 +189,13 @@ struct Reserver: Sendable {
                 "POST the rest to \(Route.charge.rawValue), and reserve the most that the work can cost: what is "
                 + "not used goes back",
             members: permit.map { [("permit", String($0))] } ?? [])
+    }
+
+    /// The answer to progress or a renewal that finds no open reservation.
+    private static func endedDuringWork(_ id: String, _ joint: JointAnswer) -> Problem {
+        var problem: Problem = notOpen(id, since: joint.earlierEnd, billed: joint.billed)
+        if joint.earlierEnd == .expired { problem.remedy = "commit what was used, within an hour of the expiry" }
+        return problem
     }
 
     private static func notOpen(_ id: String, since end: ReservationEnd?, billed: [Int64]) -> Problem {

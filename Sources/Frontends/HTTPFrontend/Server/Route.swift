@@ -11,6 +11,7 @@ enum Route: String, CaseIterable {
     case commit = "/v1/reserve/{id}/commit"
     case cancel = "/v1/reserve/{id}/cancel"
     case progress = "/v1/reserve/{id}/progress"
+    case renew = "/v1/reserve/{id}/renew"
     case charge = "/v1/charge"
     case undo = "/v1/undo"
     case batch = "/v1/batch"
@@ -72,7 +73,7 @@ enum Route: String, CaseIterable {
         switch self {
         case .batch, .changes: [.post]
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
-            .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge, .replay, .queriedKeyReset,
+            .refund, .clockSync, .clockSkip, .progress, .renew, .undo, .acknowledge, .replay, .queriedKeyReset,
             .queriedKeyGrant:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.

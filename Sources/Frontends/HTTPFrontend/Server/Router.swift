@@ -131,7 +131,7 @@ struct Router: Sendable {
             try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))
             return try await admin.deleteDomain(parameter, by: caller, force: AdminRoutes.isForced(target.query))
         case .rollback: return try await admin.rollBack(target.query, by: caller)
-        case .acquire, .reserve, .commit, .cancel, .progress, .charge, .undo, .batch, .descriptors, .rateLimits:
+        case .acquire, .reserve, .commit, .cancel, .progress, .renew, .charge, .undo, .batch, .descriptors, .rateLimits:
             try caller.need(.decide)
             return try await decide(route, parameter, head, client: channel, body: body)
         case .slots:
@@ -194,7 +194,8 @@ struct Router: Sendable {
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         func call(_ kind: JoinedCall.Kind) async throws -> Response {
-            let bytes: ByteBuffer = kind == .cancel ? ByteBuffer() : try await body(AcquireBody.maximumBytes)
+            let bytes: ByteBuffer =
+                [.cancel, .renew].contains(kind) ? ByteBuffer() : try await body(AcquireBody.maximumBytes)
             return try await CallRoute(acquirer: acquirer, client: channel).respond(kind, of: id, head, bytes)
         }
         switch route {
@@ -202,6 +203,7 @@ struct Router: Sendable {
         case .commit: return try await call(.commit)
         case .cancel: return try await call(.cancel)
         case .progress: return try await call(.progress)
+        case .renew: return try await call(.renew)
         case .undo: return try await call(.undo)
         case .charge: return try await call(.charge)
         case .descriptors: return try await acquirer.shouldRateLimit(body)
