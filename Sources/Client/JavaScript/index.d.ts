@@ -40,6 +40,7 @@ export class Client {
   ): Promise<T>;
   /**
    * Counts tokens that were used without asking. Only a rule without a quota refuses what the key cannot owe.
+   * After `Unavailable` or an abort, the charge goes on in the background. Repeat it only under its idempotency key.
    * A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
    */
   charge(rule: string, key: string, cost: number, options?: ChargeOptions & PlanOption): Promise<Charge | Refusal>;
@@ -214,7 +215,10 @@ export interface Permit extends PlanOption {
 }
 
 export interface ReserveAllOptions extends ChangeOptions, DetailsOption, FailFastOption, LabelsOption {
-  /** How long the reservation lasts. The default is a minute, and the maximum an hour. */
+  /**
+   * How long the reservation lasts, up to an hour. Without it, the client renews the reservation until you end it, for
+   * up to an hour. If the process dies or the client is closed, it then expires within a minute.
+   */
   ttlMs?: number | undefined;
   /**
    * What counts if the reservation expires: the last reported `progress`, which is the default, or all its tokens.
@@ -399,7 +403,7 @@ export interface Reservation {
   /**
    * Notes how many tokens the work has used so far, as a list for several permits. It throws with `onExpiry: "all"`.
    * The last number is billed. A rise is reported in the background, every five seconds or third of `ttlMs`. That does
-   * not extend the reservation.
+   * not extend `ttlMs`.
    */
   progress(used: number | readonly number[]): void;
   /**
@@ -662,8 +666,8 @@ export interface JournalLine {
 export class MillraceError extends Error {}
 
 /**
- * No node gave a verdict in time. An acquire or reservation is undone as `Client` describes. Any other call may have
- * counted.
+ * No node gave a verdict in time. An acquire or reservation is undone as `Client` describes. A charge or a commit
+ * goes on in the background. Any other call may have counted.
  */
 export class Unavailable extends MillraceError {
   constructor(message: string, idempotencyKey?: string);

@@ -15,6 +15,18 @@ const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [50, 4_000];
  * @typedef {{ chore: Chore, until: number }} Entry
  */
 
+const warnOfFailure = warnOnce();
+
+/**
+ * A chore whose problems have no caller to hear them.
+ * @type {(name: string, chore: Chore) => Chore}
+ */
+export const unattended = (name, chore) => (options) =>
+  chore(options).catch((error) => {
+    if (error instanceof Unavailable) throw error;
+    warnOfFailure(`${name} has failed in the background: ${error.message}`);
+  });
+
 /**
  * The calls that make the bill agree with what the application was told, such as undos. Nobody awaits them, so they
  * are repeated in the background until a node answers.
@@ -46,7 +58,7 @@ export class Backlog {
   /** @param {Chore} chore */
   add(chore) {
     if (this.count >= LIMIT) {
-      this.#warn(`${LIMIT} undos wait for the cluster already, so further calls that have failed may stay billed`);
+      this.#warn(`${LIMIT} undos, commits and charges wait already, so further ones are lost and the bill may differ`);
       return;
     }
     this.#others.add({ chore, until: performance.now() + LIFETIME_MS });
@@ -141,7 +153,7 @@ class Queue {
    */
   async #try({ chore, until }) {
     if (performance.now() > until) {
-      this.#warn("no node has confirmed an undo within an hour, so a call that has failed may stay billed");
+      this.#warn("no node has confirmed an undo, a commit or a charge within an hour, so the bill may differ");
       return true;
     }
     return chore({ once: true }).then(

@@ -4,7 +4,7 @@ import { subjectOf } from "./requests.js";
 import { isFull, isOverload, problemIn } from "./verdicts.js";
 
 const VERBS = new Map(["acquire", "reserve", "charge", "undo"].map((verb) => [`/v1/${verb}`, `{"do":"${verb}"`]));
-const OF_A_RESERVATION = /^\/v1\/reserve\/([^/]+)\/(commit|cancel|progress)$/;
+const OF_A_RESERVATION = /^\/v1\/reserve\/([^/]+)\/(commit|cancel|progress|renew)$/;
 
 /**
  * The call as an item of a batch, unless a batch takes no such call.

@@ -104,6 +104,12 @@ export class Booking {
     );
   }
 
+  /** Makes one attempt. */
+  async renew() {
+    const call = { method: "POST", path: this.#pathOf("renew"), expects: ["ttlMs"], node: this.#node, once: true };
+    bodyOf(await this.#cluster.ask(call));
+  }
+
   /** @type {(options: Sending) => Promise<void>} */
   async cancel(options) {
     const answer = await this.#settle("cancel", undefined, options);

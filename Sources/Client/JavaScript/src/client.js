@@ -1,7 +1,8 @@
 // index.d.ts describes the methods. Options that a method does not know go to the node, which checks them.
 /** @import * as API from "millrace-client" */
-import { bodyOf, changedKeyOf, chargeOf, decisionOf, keyStateOf, reasonFor, refundOf, refusalOf } from "./answers.js";
+import { bodyOf, changedKeyOf, decisionOf, keyStateOf, reasonFor, refundOf, refusalOf } from "./answers.js";
 import { Booking } from "./booking.js";
+import { charge } from "./charge.js";
 import { Cluster } from "./cluster.js";
 import {
   aboutKey,
@@ -22,6 +23,7 @@ import { identify, uuid } from "./ids.js";
 import { Kinds } from "./kinds.js";
 import { journal, notices, rows } from "./lists.js";
 import { isLook, Receipt, undoable } from "./receipt.js";
+import { Renewals } from "./renewals.js";
 import { Reservation, within } from "./reservation.js";
 import { atMost } from "./signals.js";
 import { Slot } from "./slot.js";
@@ -49,6 +51,7 @@ export class Client {
   #cluster;
   #exactlyOnce;
   #kinds = new Kinds();
+  #renewals = new Renewals();
 
   /**
    * @param {string | readonly string[]} nodes
@@ -100,21 +103,13 @@ export class Client {
   async charge(rule, key, cost, options = {}) {
     const { call, fields } = splitChange(options);
     const body = { ...fields, rule, key: checkKey(key), cost: checkCount("cost", cost) };
-    const request = { method: "POST", path: "/v1/charge", expects: ["charged"], body, ...call };
-    const answer = await this.#cluster.ask(request);
-    if (answer.problem !== "counted-by-owners" || options.idempotencyKey != null) return chargeOf(answer);
-    // Labels need an id, and such a rule has no journal for them.
-    const bare = { body: { ...body, labels: undefined }, idempotencyKey: undefined };
-    return chargeOf(await this.#cluster.ask({ ...request, ...bare }));
+    return charge(this.#cluster, body, call, options.idempotencyKey == null);
   }
 
   /** @type {API.Client["chargeAll"]} */
   async chargeAll(permits, options = {}) {
     const { call, fields } = splitChange(options);
-    const body = { ...fields, permits: checkPermits(permits) };
-    return chargeOf(
-      await this.#cluster.ask({ method: "POST", path: "/v1/charge", expects: ["charged"], body, ...call }),
-    );
+    return charge(this.#cluster, { ...fields, permits: checkPermits(permits) }, call);
   }
 
   /** @type {API.Client["refund"]} */
@@ -326,7 +321,8 @@ export class Client {
       if (answer?.status !== 200 || answer.body.isolated) receipt.disown(answer);
     }
     if (answer.status !== 200) return refusalOf(answer);
-    return new Reservation(new Hold(new Booking(this.#cluster, terms, answer), this.#cluster.backlog, fields));
+    const booking = new Booking(this.#cluster, terms, answer);
+    return new Reservation(new Hold(booking, this.#cluster.backlog, this.#renewals, fields));
   }
 
   /**

@@ -2,15 +2,17 @@
 /** @import { Backlog, Chore } from "./backlog.js" */
 /** @import { Booking } from "./booking.js" */
 /** @import { Sending } from "./cluster.js" */
+/** @import { Renewals } from "./renewals.js" */
+import { unattended } from "./backlog.js";
 import { excess, hasTokens } from "./booking.js";
 import { checkCount } from "./encoding.js";
-import { InvalidCall, Unavailable, warnOnce } from "./errors.js";
+import { InvalidCall, Unavailable } from "./errors.js";
 import { Progress } from "./progress.js";
+import { LONGEST_MS } from "./renewals.js";
 
 /** @typedef {(options: Sending) => Promise<API.Settlement[]>} Payment */
 
 const DEFAULT_TTL_MS = 60_000;
-const warn = warnOnce();
 
 /**
  * Those whose bill is not settled yet, of all clients.
@@ -29,6 +31,7 @@ let watchesExit = false;
  */
 export class Hold {
   #backlog;
+  #renewals;
   /** @type {Progress | undefined} */
   #progress;
   #billsAll;
@@ -62,15 +65,18 @@ export class Hold {
   /**
    * @param {Booking} booking
    * @param {Backlog} backlog
+   * @param {Renewals} renewals
    * @param {API.ReserveAllOptions} options
    */
-  constructor(booking, backlog, { onExpiry, ttlMs }) {
+  constructor(booking, backlog, renewals, { onExpiry, ttlMs }) {
     this.booking = booking;
     this.#backlog = backlog;
     this.#billsAll = onExpiry === "all";
     this.#ttlMs = ttlMs ?? DEFAULT_TTL_MS;
-    this.#expiresAt = performance.now() + this.#ttlMs;
+    this.#renewals = renewals;
+    this.#expiresAt = performance.now() + (ttlMs ?? LONGEST_MS);
     if (onExpiry === "progress") this.#stream();
+    if ((ttlMs ?? null) === null && !booking.ended) renewals.add(booking);
     unfinished.add(this);
     if (!watchesExit) Reflect.get(globalThis, "process")?.on?.("beforeExit", dropAll);
     watchesExit = true;
@@ -84,6 +90,7 @@ export class Hold {
     for (const hold of unfinished) {
       if (hold.#backlog !== backlog) continue;
       hold.#isInterrupted = true;
+      hold.#renewals.delete(hold.booking);
       hold.#handOver();
       if (hold.#end === undefined) hold.#payDelivered();
     }
@@ -128,7 +135,7 @@ export class Hold {
     }
     if (this.#end === undefined) this.#relabel(options.labels, costs);
     this.#commit ??= this.#payment(costs);
-    return this.#finish(costs, this.#commit, unattended(this.#commit), options);
+    return this.#finish(costs, this.#commit, unattended("a commit", this.#commit), options);
   }
 
   /** @type {(actual: unknown) => number[]} */
@@ -179,7 +186,7 @@ export class Hold {
   /** Ends a reservation that the application has let go of. */
   drop() {
     if (this.#unconfirmed || !unfinished.delete(this) || this.#end !== undefined) return;
-    this.#progress?.stop();
+    this.#fallSilent();
     if (hasTokens(this.#delivered ?? [])) this.#payDelivered();
     else if (!this.#paid && !this.booking.ended && performance.now() < this.#expiresAt) {
       this.#paid = this.booking.reserved.map(() => 0);
@@ -190,8 +197,9 @@ export class Hold {
   #payDelivered() {
     const used = this.#delivered;
     if (!used) return;
-    this.#progress?.stop();
-    if (!this.#paid || hasTokens(excess(used, this.#paid))) this.#backlog.add(unattended(this.#payment(used)));
+    this.#fallSilent();
+    if (!this.#paid || hasTokens(excess(used, this.#paid)))
+      this.#backlog.add(unattended("a commit", this.#payment(used)));
   }
 
   /**
@@ -214,7 +222,7 @@ export class Hold {
    */
   async #finish(end, task, later, { signal, timeoutMs }) {
     if (this.#end === undefined) [this.#end, this.#unconfirmed] = [end, later];
-    this.#progress?.stop();
+    this.#fallSilent();
     try {
       return await task({ signal, timeoutMs });
     } catch (error) {
@@ -224,6 +232,12 @@ export class Hold {
       this.#unconfirmed = undefined;
       unfinished.delete(this);
     }
+  }
+
+  /** Stops the renewals, and the reports of progress. */
+  #fallSilent() {
+    this.#renewals.delete(this.booking);
+    this.#progress?.stop();
   }
 
   #handOver() {
@@ -253,10 +267,3 @@ export class Hold {
 function dropAll() {
   for (const hold of unfinished) hold.drop();
 }
-
-/** @type {(payment: Payment) => Chore} */
-const unattended = (payment) => (options) =>
-  payment(options).catch((error) => {
-    if (error instanceof Unavailable) throw error;
-    warn(`a commit has failed in the background: ${error.message}`);
-  });

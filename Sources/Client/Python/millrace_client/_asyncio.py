@@ -207,6 +207,7 @@ class AsyncClient(BaseClient):
     async def aclose(self) -> None:
         """Finishes what cancelled tasks have left, and then does what `Client.close` does."""
         await self._driver.finish_chores()
+        self._renewer.close()
         await self._driver.run(self._backlog.close())
         await self._driver.run(self._releaser.close())
         await self._driver.close()

@@ -1,4 +1,4 @@
-"""Undos, commits and cancels that nobody waits for, and that must reach the cluster all the same.
+"""Undos, charges, commits and cancels that nobody waits for, and that must reach the cluster all the same.
 
 Threads repeat them, for both clients. So they outlive a cancelled task, and its event loop too.
 """

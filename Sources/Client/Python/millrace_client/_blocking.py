@@ -155,9 +155,10 @@ class Client(BaseClient):
     def close(self) -> None:
         """Commits the progress of open streams, waits up to 3 seconds for that and for pending undos, and disconnects.
 
-        It also takes up to a second to tell the nodes which ids they may forget.
+        It also takes up to a second to tell the nodes which ids they may forget. No open reservation is renewed again.
         A later call opens new connections. The `progress` of those streams raises `InvalidCall` from now on.
         """
+        self._renewer.close()
         self._driver.run(self._backlog.close())
         self._driver.run(self._releaser.close())
         self._driver.close()

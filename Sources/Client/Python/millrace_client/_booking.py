@@ -204,6 +204,10 @@ class Booking:
         call = Call("POST", path, ("used",), {"used": self._as_sent(used)}, lane=Lane.FIRST)
         return (yield from self._cluster.ask(call, only=self._node)).checked()
 
+    def renew(self, timeout: float) -> Steps[object]:
+        call = Call("POST", target("reserve", str(self.id), "renew"), ("ttlMs",), lane=Lane.FIRST)
+        return (yield from self._cluster.ask(call, timeout, only=self._node)).checked()
+
     def _as_sent(self, counts: list[int]) -> int | list[int]:
         return counts if len(counts) > 1 else counts[0]
 

@@ -2,13 +2,14 @@
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import date
 from typing import Any, Literal, Unpack
 
 from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
 from ._booking import Booking
 from ._changes import Change, KeyChange, entry_for, fields_of
+from ._charge import Charge
 from ._encoding import (
     call_id,
     checked_count,
@@ -28,6 +29,7 @@ from ._exchange import Call
 from ._journal import JournalPage, journal_page_of
 from ._kinds import Kinds, Subject
 from ._lists import notice_pages, pages
+from ._renewer import DEFAULT_TTL, Renewer
 from ._reservation import Hold
 from ._slot import Lease
 from ._steps import Steps
@@ -52,8 +54,9 @@ class Permit:
 class Calls:
     """The clients publish these methods, with their signatures and docstrings."""
 
-    def __init__(self, means: Means, exactly_once: bool) -> None:
+    def __init__(self, means: Means, renewer: Renewer, exactly_once: bool) -> None:
         self._means = means
+        self._renewer = renewer
         self._cluster = means.cluster
         self._kinds = Kinds()
         self._exactly_once = checked_flag("exactly_once", exactly_once)
@@ -118,7 +121,7 @@ class Calls:
         key: str,
         cost: int,
         *,
-        ttl: float = 60,
+        ttl: float | None = None,
         on_expiry: OnExpiry | None = None,
         plan: str | None = None,
         priority: Priority | None = None,
@@ -129,6 +132,9 @@ class Calls:
         fail_fast: bool = False,
     ) -> Steps[Hold]:
         """Holds tokens until the work's real cost is known, for at most `ttl` seconds.
+
+        Without a `ttl`, the client renews the reservation while you keep it, for up to an hour. If the process dies or
+        the client is closed, it expires within a minute.
 
         If the reservation expires, it bills the `progress` that was reported, or nothing. With `on_expiry="all"`, it
         bills all its tokens. Either way, a commit within the next hour puts the bill right.
@@ -145,7 +151,7 @@ class Calls:
         self,
         permits: Sequence[Permit],
         *,
-        ttl: float = 60,
+        ttl: float | None = None,
         on_expiry: OnExpiry | None = None,
         priority: Priority | None = None,
         details: bool = False,
@@ -173,15 +179,12 @@ class Calls:
         """Counts tokens that were used without asking. Only a rule without a quota can refuse that, if the
         key cannot owe so much.
 
+        After `Unavailable`, the charge goes on in the background. Repeat it only with the error's `idempotency_key`.
+
         A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
         """
         body = _permit(rule, key, cost, plan) | _options(None, details, labels)
-        call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
-        answer = yield from self._cluster.ask(call, timeout)
-        if answer.problem == "counted-by-owners" and idempotency_key is None:
-            bare = _permit(rule, key, cost, plan) | _options(None, details, None)
-            answer = yield from self._cluster.ask(replace(call, body=bare, idempotency_key=None), timeout)
-        return decision_of(answer)
+        return (yield from Charge(self._cluster, body, idempotency_key).make(self._means.backlog, timeout))
 
     def charge_all(
         self,
@@ -194,8 +197,7 @@ class Calls:
     ) -> Steps[Decision]:
         """Charges up to 16 permits, all or none. If one of their rules has a quota, it is never refused."""
         body = {"permits": _permits(permits)} | _options(None, details, labels)
-        call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
-        return decision_of((yield from self._cluster.ask(call, timeout)))
+        return (yield from Charge(self._cluster, body, idempotency_key).make(self._means.backlog, timeout))
 
     def refund(
         self,
@@ -463,7 +465,7 @@ class Calls:
     def _reserve(
         self,
         body: dict[str, Any],
-        ttl: float,
+        ttl: float | None,
         on_expiry: OnExpiry | None,
         given_id: str | None,
         timeout: float | None,
@@ -472,12 +474,13 @@ class Calls:
         checked_flag("fail_fast", fail_fast)
         if on_expiry not in (None, "all", "progress"):
             raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
-        body |= {"ttlMs": milliseconds(checked_seconds("ttl", ttl)), "onExpiry": on_expiry or "progress"}
+        seconds, renewer = (DEFAULT_TTL, self._renewer) if ttl is None else (checked_seconds("ttl", ttl), None)
+        body |= {"ttlMs": milliseconds(seconds), "onExpiry": on_expiry or "progress"}
         call = Call("POST", target("reserve"), ("allowed",), body, fails_fast=fail_fast)
         invocation = Invocation(self._means, _with_key(call, given_id))
         answer = yield from invocation.ask(timeout)
         booking = Booking(self._cluster, invocation, body, answer, is_shared=given_id is not None)
-        return Hold(booking, self._means.backlog, self._cluster.timeout, is_stream=on_expiry == "progress")
+        return Hold(booking, self._means.backlog, renewer, self._cluster.timeout, is_stream=on_expiry == "progress")
 
 
 def _with_key(call: Call, given: str | None) -> Call:

@@ -24,9 +24,9 @@ class MillraceError(Exception):
 class Unavailable(MillraceError):
     """No node gave a verdict in time.
 
-    A reservation is undone in the background, and so is an acquire that is under a meter or has an idempotency key. Any
-    other call may have counted. Repeat the call later with this `idempotency_key`, and it counts once. A plain acquire
-    has None there.
+    A reservation is undone in the background, and so is an acquire that is under a meter or has an idempotency key. A
+    charge or a commit goes on in the background. Any other call may have counted. Repeat the call later with this
+    `idempotency_key`, and it counts once. A plain acquire has None there.
     """
 
     def __init__(self, message: str, idempotency_key: str | None = None) -> None:

@@ -25,7 +25,7 @@ PROMPT_SECONDS = 0.25
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 _VERBS = {target(verb): f'"do":"{verb}"' for verb in ("acquire", "reserve", "charge", "undo")}
 _MAY_BE_SHED = {target(verb) for verb in ("acquire", "reserve", "slots")}
-_OF_A_RESERVATION = re.compile("/v1/reserve/([^/]+)/(commit|cancel|progress)")
+_OF_A_RESERVATION = re.compile("/v1/reserve/([^/]+)/(commit|cancel|progress|renew)")
 
 
 class Health:

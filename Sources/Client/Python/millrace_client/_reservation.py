@@ -14,6 +14,7 @@ from ._encoding import checked_count
 from ._entries import Task
 from ._errors import InvalidCall, MillraceError, Unavailable, log
 from ._progress import Progress
+from ._renewer import LONGEST_SECONDS, Renewer
 from ._steps import Steps, T, now
 
 MAXIMUM_COUNT = 2**63 - 1
@@ -33,14 +34,18 @@ class Hold:
     `progress` raises, so that the stream stops. A later commit charges what is not paid yet.
     """
 
-    def __init__(self, booking: Booking, backlog: Backlog, timeout: float, *, is_stream: bool) -> None:
+    def __init__(
+        self, booking: Booking, backlog: Backlog, renewer: Renewer | None, timeout: float, *, is_stream: bool
+    ) -> None:
+        """Without a `renewer`, the reservation lasts for its `ttl`."""
         self.booking = booking
         self.start: Start | None = None
         """The client sets this."""
         self._reports: Stop | None = None
         self._backlog = backlog
+        self._renewer = renewer
         self._timeout = timeout
-        self._expires_at = now() + booking.ttl
+        self._expires_at = now() + (LONGEST_SECONDS if renewer else booking.ttl)
         self._progress = self._new_progress() if is_stream else None
         # This is set before the first attempt, which may take effect without an answer.
         self._end: list[int] | Literal["cancelled"] | None = None
@@ -54,6 +59,8 @@ class Hold:
         self._had_wrong_commit = False
         if booking.decision:
             backlog.watch(self)
+            if renewer and not booking.ended:
+                renewer.add(booking)
 
     def require(self) -> None:
         if not (decision := self.booking.decision):
@@ -132,7 +139,7 @@ class Hold:
     def leave(self, *, has_failed: bool) -> Steps[None]:
         """Ends the reservation if nobody has. A failure to do so does not hide the work's own error."""
         if self._end is not None or self.booking.is_withdrawn:
-            self._stop_reports()
+            self._fall_silent()
             return
         try:
             yield from self.cancel() if self._progress is None else self.commit(self._progress.used)
@@ -153,7 +160,7 @@ class Hold:
 
     def _pay_progress(self) -> None:
         if self._progress and self._end is None and not self.booking.is_withdrawn:
-            self._stop_reports()
+            self._fall_silent()
             used = self._progress.used
             if self._paid is None or any(above(used, self._paid)):
                 with self._paying:
@@ -165,7 +172,7 @@ class Hold:
         if self._unconfirmed or not self._backlog.is_watching(self):
             return
         self._backlog.forget(self)
-        self._stop_reports()
+        self._fall_silent()
         if self._progress and any(self._progress.used):
             self._pay_progress()
         elif self._holds_tokens():
@@ -204,7 +211,10 @@ class Hold:
             )
         return Progress(self.booking.reserved, self.booking.ttl, self._expires_at)
 
-    def _stop_reports(self) -> None:
+    def _fall_silent(self) -> None:
+        """Stops the renewals, and the reports of progress."""
+        if self._renewer:
+            self._renewer.discard(self.booking)
         if self._reports:
             self._reports()
 
@@ -252,7 +262,7 @@ class Hold:
         try:
             if self._end is None:
                 self._end, self._unconfirmed = end, (self._name_of(end), later)
-            self._stop_reports()
+            self._fall_silent()
             result = yield from task(self._timeout)
             self._unconfirmed = None
             return result

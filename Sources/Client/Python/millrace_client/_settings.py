@@ -15,6 +15,7 @@ from ._exchange import Node
 from ._http import Endpoint
 from ._places import DEFAULT_BOUND, Bound
 from ._releaser import Releaser
+from ._renewer import Renewer
 from ._undo import Means
 
 
@@ -66,7 +67,8 @@ class BaseClient:
         cluster = Cluster([Node(member) for member in members], access, *times, bound)
         self._backlog = Backlog(tls)
         self._releaser = Releaser(cluster, tls)
-        self._calls = Calls(Means(cluster, self._backlog, self._releaser, self._blocks), exactly_once)
+        self._renewer = Renewer(tls)
+        self._calls = Calls(Means(cluster, self._backlog, self._releaser, self._blocks), self._renewer, exactly_once)
         self._open(tls, bound)
 
     def _open(self, tls: Trust | None, bound: Bound) -> None:
