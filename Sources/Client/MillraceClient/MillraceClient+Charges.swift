@@ -5,8 +5,8 @@ extension MillraceClient {
     public enum ChargeResult: Sendable {
         /// The key was charged. If it is in debt, or above a quota, it refuses requests for this long.
         case charged(debt: Duration)
-        /// Nothing was charged: the debt under a rule without quotas would be too large, there is no room for a new
-        /// key, or the cluster could not be asked.
+        /// Nothing was charged: the debt under a rule without quotas would be too large, or there is no room for a new
+        /// key. If the outcome is `unavailable`, the charge may go on: see ``MillraceClient/charge(_:key:cost:)``.
         case refused(Decision)
     }
 
@@ -24,8 +24,10 @@ extension MillraceClient {
     /// _ = try await client.charge("model-tokens", key: tenant, cost: answer.tokens)
     /// ```
     ///
-    /// Under a rule with quotas or plans and `onIsolation: deny`, the client repeats a charge that gets no answer. It
-    /// counts once. A rule with `countedBy: owners` gets no repeats.
+    /// A charge that is `unavailable`, or whose task is cancelled, goes on in the background for up to an hour, and
+    /// counts once. So repeat a charge only under an idempotency key of your own. That holds under a meter, under a
+    /// rule with quotas or plans and `onIsolation: deny`, and with an idempotency key. Other charges get no repeats,
+    /// and neither do those under `countedBy: owners`.
     ///
     /// Throws as ``tryAcquire(_:key:cost:priority:)`` does.
     public func charge(_ rule: String, key: String, cost: Int) async throws -> ChargeResult {
@@ -85,8 +87,20 @@ extension MillraceClient {
 
     private func submit(charge call: Call, id: CallIdentity?, makesID: Bool) async throws -> Call.Answer {
         var attempts: Int = 0
+        // The work is done, so a charge that has an id and no verdict must outlive its caller's wait.
+        var owed: Call?
+        defer { if let owed { driver.submit(inBackground: owed) } }
         return try await once(by: id, makesID: makesID) { id in
-            let answer: Call.Answer = try await submit(call.identified(by: id))
+            let (identified, earlier): (Call, Call?) = (call.identified(by: id), owed)
+            owed = id == nil ? nil : identified
+            let answer: Call.Answer
+            do { answer = try await submit(identified) } catch let mistake as MillraceClientError {
+                owed = nil
+                throw mistake
+            }
+            if answer.decision.cause == nil { owed = nil }
+            // An attempt without the id has counted nothing either.
+            if id == nil, answer.decision.cause?.isShortage == true { owed = earlier }
             attempts += 1
             if attempts == 1, answer.decision.isAllowed, let key = id?.key, key.isAutomatic {
                 path.release(CollectionOfOne(key))

@@ -50,7 +50,7 @@ extension MillraceClient {
         idempotencyKey: String
     ) async throws -> ReserveResult {
         try await reserve(
-            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, for: time,
+            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, life: .named(time),
             once: CallIdentity(idempotencyKey))
     }
 
@@ -76,16 +76,19 @@ extension MillraceClient {
         }
     }
 
-    /// Whether the client may give a call an id of its own. A call with an id waits for the cluster, which other rules
-    /// do not want.
+    /// Whether the client may give a call an id of its own. A call with an id waits for the log, which a guard that
+    /// passes calls without the cluster does not want.
     func mayMakeID(for bucket: RequestedBucket) -> Bool {
-        bucket.isAccount && bucket.onIsolation == .deny && lookup.directory?.staysWithOwners(bucket) == false
+        guard bucket.isAccount, let directory = lookup.directory, !directory.staysWithOwners(bucket) else {
+            return false
+        }
+        return bucket.onIsolation == .deny || directory.isMetered(bucket)
     }
 
-    /// A new id for an acquire under a meter; nil for any other. A call that may pass without the cluster gets none,
-    /// since it would wait for a node. Nor does one under a very slow rate, whose refusals need no node without it.
+    /// A new id for an acquire under a meter; nil for any other. A call under a very slow rate gets none, since its
+    /// refusals need no node without it.
     func automaticID(for permits: [JointCall.Permit]) throws(MillraceClientError) -> CallIdentity? {
-        guard permits.contains(where: { $0.cost > 0 && $0.bucket.isAccount && $0.bucket.onIsolation == .deny }),
+        guard permits.contains(where: { $0.cost > 0 && $0.bucket.isAccount }),
             lookup.directory?.isMetered(permits) == true
         else { return nil }
         return try CallIdentity()

@@ -47,7 +47,7 @@ extension MillraceClient {
         onExpiry: OnExpiry = .progress, idempotencyKey: String? = nil, labels: [String: String] = [:]
     ) async throws -> ReserveResult {
         try await reserve(
-            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, for: time,
+            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, life: .named(time),
             once: CallIdentity(idempotencyKey, labels: labels), onExpiry: onExpiry, labels: labels)
     }
 
@@ -58,7 +58,8 @@ extension MillraceClient {
         idempotencyKey: String? = nil, labels: [String: String] = [:]
     ) async throws -> ReserveResult {
         try await reserve(
-            permits, isList: true, priority: priority, for: time, once: CallIdentity(idempotencyKey, labels: labels),
+            permits, isList: true, priority: priority, life: .named(time),
+            once: CallIdentity(idempotencyKey, labels: labels),
             onExpiry: onExpiry, labels: labels)
     }
 

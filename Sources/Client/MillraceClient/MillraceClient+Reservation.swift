@@ -1,3 +1,4 @@
+import MillraceHolders
 import MillraceLimiterCore
 import NIOCore
 import Synchronization
@@ -39,6 +40,8 @@ extension MillraceClient {
         private let deadline: ClockTime
         /// How long progress waits before it is reported; nil unless the expiry bills the progress.
         private let reportDelay: TimeAmount?
+        /// Nil unless the client renews it.
+        private let renewal: RenewalPlan.Ticket?
         private let state: Mutex<State>
 
         /// The longest ``reportDelay``, in nanoseconds.
@@ -48,11 +51,17 @@ extension MillraceClient {
 
         init(
             _ id: UInt64, of permits: [Permit], until deadline: ClockTime, _ decision: Decision, isOpen: Bool,
-            onExpiry: OnExpiry, life: Int64, name: String?, labels: [String: String], client: MillraceClient
+            onExpiry: OnExpiry, life: ReservationLife, name: String?, labels: [String: String], client: MillraceClient
         ) {
             (self.id, self.deadline, self.decision, self.client) = (id, deadline, decision, client)
             (self.permits, costs, self.name, self.labels) = (permits, permits.map(\.cost), name, labels)
-            reportDelay = onExpiry == .all ? nil : .nanoseconds(min(life / 3, Self.longestReportDelay))
+            let time: Int64 = life.first.nanoseconds
+            reportDelay = onExpiry == .all ? nil : .nanoseconds(min(time / 3, Self.longestReportDelay))
+            if isOpen, case .renewed = life {
+                renewal = client.driver.renewals.withLock { $0.add(id, life: time, now: client.path.clock()) }
+            } else {
+                renewal = nil
+            }
             state = Mutex(State(phase: isOpen ? .open : .ended))
             if onExpiry == .progress, !client.streams.add(self) { stop() }
         }
@@ -85,7 +94,7 @@ extension MillraceClient {
         /// Notes how many tokens were used so far. It does not wait, so call it as often as you like.
         ///
         /// ```swift
-        /// let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90))
+        /// let result = try await client.reserve("llm", key: team, cost: 8_000)
         /// guard case .reserved(let reservation) = result else { throw TooManyRequests(retryAfter: nil) }
         /// defer { try? reservation.commit() }
         /// for try await chunk in stream {
@@ -226,7 +235,8 @@ extension MillraceClient {
 
         /// Gives an open reservation another phase. Returns the state before.
         private func close(as phase: Phase) -> State {
-            state.withLock { state in
+            if let renewal { client.driver.renewals.withLock { $0.remove(renewal) } }
+            return state.withLock { state in
                 let before: State = state
                 if state.phase == .open { state.phase = phase }
                 return before

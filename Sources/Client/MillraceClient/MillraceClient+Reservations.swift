@@ -45,7 +45,8 @@ extension MillraceClient {
         _ rule: String, key: String, plan: String?, cost: Int, priority: Priority = .normal, for time: Duration
     ) async throws -> ReserveResult {
         try await reserve(
-            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, for: time, once: nil)
+            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, life: .named(time),
+            once: nil)
     }
 
     /// Holds the tokens of all permits, or of none.
@@ -66,7 +67,30 @@ extension MillraceClient {
         _ permits: [Permit], priority: Priority = .normal, for time: Duration, idempotencyKey: String? = nil
     ) async throws -> ReserveResult {
         try await reserve(
-            permits, isList: true, priority: priority, for: time, once: CallIdentity.given(idempotencyKey))
+            permits, isList: true, priority: priority, life: .named(time), once: CallIdentity.given(idempotencyKey))
+    }
+
+    /// Holds `cost` tokens for as long as you keep the reservation open, up to an hour.
+    ///
+    /// The client renews it in the background. If your process dies, it expires within a minute. Without an
+    /// `idempotencyKey`, the client makes one. All else is as in ``reserve(_:key:cost:priority:for:)``.
+    public func reserve(
+        _ rule: String, key: String, plan: String? = nil, cost: Int, priority: Priority = .normal,
+        onExpiry: OnExpiry = .progress, idempotencyKey: String? = nil, labels: [String: String] = [:]
+    ) async throws -> ReserveResult {
+        try await reserve(
+            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, life: .renewed(),
+            once: CallIdentity(idempotencyKey, labels: labels), onExpiry: onExpiry, labels: labels)
+    }
+
+    /// Does the same as ``reserve(_:key:plan:cost:priority:onExpiry:idempotencyKey:labels:)``, for all permits or none.
+    public func reserveAll(
+        _ permits: [Permit], priority: Priority = .normal, onExpiry: OnExpiry = .progress,
+        idempotencyKey: String? = nil, labels: [String: String] = [:]
+    ) async throws -> ReserveResult {
+        try await reserve(
+            permits, isList: true, priority: priority, life: .renewed(),
+            once: CallIdentity(idempotencyKey, labels: labels), onExpiry: onExpiry, labels: labels)
     }
 
     /// The call that has asked for a reservation, with the text of its idempotency key.
@@ -77,7 +101,7 @@ extension MillraceClient {
     }
 
     func reserve(
-        _ permits: [Permit], isList: Bool, priority: Priority, for time: Duration, once: CallIdentity?,
+        _ permits: [Permit], isList: Bool, priority: Priority, life: ReservationLife, once: CallIdentity?,
         onExpiry: OnExpiry = .progress, labels: [String: String] = [:]
     )
         async throws -> ReserveResult
@@ -96,13 +120,13 @@ extension MillraceClient {
         if permits.contains(where: { $0.cost == 0 }) {
             throw MillraceClientError(.invalidCost, "a reservation needs at least 1 token, not 0")
         }
-        let life: Int64 = time.nanoseconds
-        if life <= 0 {
+        let time: Int64 = life.first.nanoseconds
+        if time <= 0 {
             throw MillraceClientError(
-                .reservationExpired, "nothing was reserved: the time must be above 0, not \(time)")
+                .reservationExpired, "nothing was reserved: the time must be above 0, not \(life.first)")
         }
-        let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
-        let plain: Call = Call(reserving: wanted, id: id, life: life).billingProgress(onExpiry == .progress)
+        let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life.longest)
+        let plain: Call = Call(reserving: wanted, id: id, life: time).billingProgress(onExpiry == .progress)
         // With an id, only the log keeps the reservation, and one that gets no answer is undone.
         let makesID: Bool = try await isWorthUndoing(permits)
         let sent: SentReservation = try await self.once(by: once, makesID: makesID) {

@@ -1,3 +1,5 @@
+import MillraceBasics
+import MillraceHolders
 import MillraceLimiterCore
 import MillraceServer
 import TestSupport
@@ -27,6 +29,66 @@ import Testing
                 #expect(try await eventually { await ids(in: cluster) == "1" })
                 #expect(try await kept.undo() == .undone)
                 #expect(try await client.keyState("api", key: "k").limits.last?.used == 103)
+            }
+        }
+    }
+
+    @Test(arguments: [OnIsolation.share, .allow]) func callsHaveIDsUnderAnyOnIsolation(onIsolation: OnIsolation)
+        async throws
+    {
+        let meter: Rule = try rule("api", 1_000, burst: 1_000, onIsolation: onIsolation)
+            .with(quotas: rule("api", quota: 1_000).quotas)
+        try await TestCluster.with(nodes: 1, [meter]) { cluster in
+            try await withClient(of: cluster) { client in
+                let kept = try await client.tryAcquire("api", key: "k", cost: 100)
+                let bucket: RequestedBucket = try #require(client.lookup.bucket(rule: "api", key: "k")).0
+                #expect(client.mayMakeID(for: bucket))
+                #expect(try await kept.undo() == .undone)
+                #expect(try await client.keyState("api", key: "k").limits.last?.used == 0)
+            }
+        }
+    }
+
+    @Test func aChargeWhoseTaskIsCancelledIsBilledOnce() async throws {
+        try await TestCluster.with(nodes: 1, [rule("api", quota: 1_000)]) { cluster in
+            try await withClient(of: cluster) { client in
+                try await client.waitUntilReady()
+                for i in 0..<20 {
+                    let call = Task { try await client.charge("api", key: "k", cost: 3) }
+                    if i > 0 { try await Task.sleep(for: .microseconds(25 * i)) }
+                    call.cancel()
+                    _ = await call.result
+                }
+                #expect(try await eventually { try await client.keyState("api", key: "k").limits.last?.used == 60 })
+                #expect(try await eventually { try await client.driver.withRuntime { $0.waitingCount } == 0 })
+                #expect(try await client.keyState("api", key: "k").limits.last?.used == 60)
+            }
+        }
+    }
+
+    @Test func onlyAReservationWithoutATimeIsRenewed() async throws {
+        try await TestCluster.with(nodes: 1, [rule("api", quota: 1_000)]) { cluster in
+            try await withClient(of: cluster) { client in
+                func reserve(_ key: String, _ life: ReservationLife) async throws -> MillraceClient.Reservation? {
+                    try await client.reserve(
+                        [.init("api", key: key, cost: 800)], isList: false, priority: .normal, life: life, once: nil
+                    ).reservation
+                }
+                func used(_ key: String) async throws -> Int? {
+                    try await client.keyState("api", key: key).limits.last?.used
+                }
+                var renewed: MillraceClient.Reservation? = try await reserve("renewed", .renewed(first: .seconds(4)))
+                let named: MillraceClient.Reservation? = try await reserve("named", .named(.seconds(5)))
+                #expect(try await eventually { try await used("named") == 0 })
+                #expect(try await used("renewed") == 800 && renewed?.isOpen == true && named != nil)
+                renewed = nil
+                #expect(try await eventually { try await used("renewed") == 0 })
+
+                let usual = try await client.reserve("api", key: "usual", cost: 5).reservation
+                let later: ClockTime = client.path.clock() + 10 * second
+                #expect(client.driver.renewals.withLock { $0.takeDue(now: later).count } == 1)
+                try usual?.commit(2)
+                #expect(client.driver.renewals.withLock { $0.takeDue(now: later + 10 * second).isEmpty })
             }
         }
     }

@@ -113,6 +113,7 @@ private func charges(_ client: MillraceClient, _ model: Model, tenant: String, p
     let answer = try await model.complete(prompt)
     _ = try await client.charge("model-tokens", key: tenant, cost: answer.tokens)
     _ = try await client.charge("model-tokens", key: tenant, cost: 812)
+    _ = try await client.reserve("model-tokens", key: tenant, cost: 4_000)
 }
 
 private struct Never: RateLimiting {
@@ -242,7 +243,7 @@ private func streaming(
     _ client: MillraceClient, team: String, stream: AsyncThrowingStream<Chunk, any Error>,
     send: (Chunk) async throws -> Void
 ) async throws {
-    let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90))
+    let result = try await client.reserve("llm", key: team, cost: 8_000)
     guard case .reserved(let reservation) = result else { throw TooManyRequests(retryAfter: nil) }
     defer { try? reservation.commit() }
     for try await chunk in stream {

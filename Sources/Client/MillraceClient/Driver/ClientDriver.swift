@@ -13,14 +13,14 @@ import Synchronization
 /// Drives one ``ClientRuntime`` on one event loop: brings it messages, requests and ticks, carries out its outputs, and
 /// keeps a connection to a node. It decides nothing itself.
 ///
-/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the slot cache, `connection`
-/// and `lastTrouble`, which have locks. The rest is used on the loop.
+/// `@unchecked Sendable` is safe because other threads use only the inbox, the waiters, the slot cache, the
+/// renewals, `connection` and `lastTrouble`, which have locks. The rest is used on the loop.
 final class ClientDriver: @unchecked Sendable {
     private struct Inbox {
         var requests: [PendingRequest] = []
         /// Requests for trial rules. Nobody waits for the answers.
         var trials: [PendingRequest] = []
-        /// Undos, and the progress and the ends of reservations. Nobody waits for these answers either.
+        /// Undos, owed charges, and the progress and the ends of reservations. Nobody waits for these answers either.
         var background: [(request: PendingRequest, ifExpired: PendingRequest?)] = []
         var abandonedTurns: [UInt64] = []
         var slotCommands: [SlotCommand] = []
@@ -39,6 +39,7 @@ final class ClientDriver: @unchecked Sendable {
     let slotWaiters = Waiters<SlotAnswer>()
     let keyWaiters: Waiters<KeyAnswer> = Waiters()
     let slotCache = Mutex(SlotCache())
+    let renewals: Mutex<RenewalPlan> = Mutex(RenewalPlan())
     /// How many connections to nodes there have been.
     let connections: Mutex<Int> = Mutex(0)
     private let metrics: ClientMetrics
@@ -277,6 +278,9 @@ final class ClientDriver: @unchecked Sendable {
         }
         for slot in slotCache.withLock({ $0.takeOverdue(now: now) }) { runtime.giveBack(slot, now: now) }
         runtime.release(path.takeReleasedIDs())
+        for id in renewals.withLock({ $0.takeDue(now: now) }) where left == nil {
+            runtime.submit([Call(renewing: id).request], sink: Self.background, now: now)
+        }
         runtime.tick(now: now)
         if now - recordedAt >= Self.recordingPause { sendRecorded(now) }
         if now >= figuresDue { sendFigures(now) }
