@@ -98,6 +98,24 @@ struct DoorTests {
         #expect(stage.door.room == window)
     }
 
+    @Test(arguments: [(perSecond: 200, window: 32), (1_180, 49), (100_000, 64)])
+    func aQuietRuleMakesTheWindowOfABusyStageSmaller(perSecond: Int, window: Int) {
+        var stage = Stage()
+        stage.door = Door(window: 64, capacity: 1_000_000, timeout: 1_000_000_000)
+        func run(withQuietRule: Bool) -> Int {
+            for step in 0..<40 {
+                stage.wait(1, as: "flood", rule: 1, weight: perSecond / 20)
+                if withQuietRule, step % 10 == 0 { #expect(stage.door.admit(1, of: 2, now: stage.now) as Bool) }
+                stage.now = stage.now + 50_000_000
+                _ = stage.door.open(backlog: 0, now: stage.now)
+            }
+            stage.door.follow(backlog: 0)
+            return stage.door.room
+        }
+        #expect(run(withQuietRule: true) == window)
+        #expect(run(withQuietRule: false) == 64)
+    }
+
     @Test(arguments: 1...20 as ClosedRange<UInt64>) func eachItemLeavesOnceAndInItsRulesOrder(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         var door = Door<Int>(window: 64, capacity: 200, timeout: 1_000_000_000)

@@ -69,6 +69,7 @@ package struct Door<Item> {
         guard isClear && room > 0 || lines[rule] == nil && overdrafts.take(weight, for: rule, now: now) else {
             return false
         }
+        if !isClear { window.noteQuietRule(now: now) }
         enter(weight)
         return true
     }
