@@ -44,8 +44,12 @@ package struct Model {
 
         /// Whether an export or a list of keys would have to name it.
         func hasName(at now: Double) -> Bool {
-            !windows.isEmpty || storedPlan != nil || planEnd != nil || terms != Terms() || credits > 0
-                || blockedUntil > now || askedPlan != nil
+            // A sliding quota has no bill, so it needs the name only while it has tokens.
+            let hasUsage: Bool = windows.contains { period, window in
+                window.taken?.keys.contains { $0 + period.length > now } ?? true
+            }
+            return hasUsage || storedPlan != nil || planEnd != nil || terms != Terms() || credits > 0
+                || blockedUntil > now || askedPlan != nil && windows.isEmpty
         }
     }
 
