@@ -26,7 +26,7 @@ extension Model {
         case timeZone(String?)
         case quota(Quota?)
         case cap(Int?)
-        case used(Int, per: Period?)
+        case used(Int, per: Period?, paidBy: Payers? = nil)
         /// With nil, a new window begins unless the plan ends with its window.
         case until(End?, then: String?, newWindow: Bool? = nil)
         case refund(Int)
@@ -46,6 +46,12 @@ extension Model {
 
         /// Whether the answer has the key's state.
         var showsKey: Bool { if case .refund = self { false } else { self != .erase } }
+    }
+
+    /// The parts of a usage that its quota has not paid for, as an export has them.
+    package struct Payers: Hashable, Sendable {
+        package var credits: Int
+        package var overage: Int
     }
 
     /// When a plan is to end.
@@ -258,13 +264,15 @@ extension Model {
         package init(rows: [Row], missingUntil: Double?) { (self.rows, self.missingUntil) = (rows, missingUntil) }
     }
 
-    /// Tells that a key has spent a share of a quota, or its credits down to a level, in the window with this end.
+    /// Tells that a key has spent a share of a quota, its credits down to a level, or its overage up to its cap, in the
+    /// window with this end.
     package struct Notice: Equatable, Sendable {
         package var key: String
         package var per: String
         package var end: Double
         package var percent: Int
         package var credits: Int?
+        package var cap: Int?
         package var isRefusal: Bool
         /// The window's limit at that time.
         var limit: Int = 0
@@ -274,8 +282,11 @@ extension Model {
         /// or a refusal that the cluster could not be certain of.
         var isOptional: Bool = false
 
-        package init(key: String, per: String, end: Double, percent: Int, credits: Int? = nil, isRefusal: Bool = false)
-        {
+        package init(
+            key: String, per: String, end: Double, percent: Int, credits: Int? = nil, cap: Int? = nil,
+            isRefusal: Bool = false
+        ) {
+            self.cap = cap
             (self.key, self.per, self.end, self.percent, self.credits) = (key, per, end, percent, credits)
             self.isRefusal = isRefusal
         }

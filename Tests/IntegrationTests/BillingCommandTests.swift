@@ -83,6 +83,28 @@ extension SystemTests {
             }
         }
 
+        @Test func aLoadedExportKeepsWhatHasPaidForItsRows() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let limits: String = #""quota":"1000/720h","overage":"unlimited""#
+                try cluster.apply(#"{"rules":[{"name":"old",\#(limits)},{"name":"api",\#(limits)}]}"#)
+                let desk = CommandDesk(cluster: cluster)
+                try desk.run("key grant old ann 500 --lasting")
+                try desk.run("key grant old bob 300")
+                for key in ["ann", "bob"] {
+                    let body: String = #"{"rule":"old","key":"\#(key)","cost":1500}"#
+                    let answer = try HTTPCall.send("POST /v1/acquire", port: cluster.nodes[0].httpPort, body: body)
+                    try #require(answer.status == 200, "\(answer)")
+                }
+                try desk.run("key load api " + cluster.folder.write("export.csv", desk.run("usage old")))
+                let rows: [UsageRow] = try desk.read("usage api", as: CommandDesk.Listed.self).usage ?? []
+                #expect(
+                    rows.map { "\($0.key) \($0.used) \($0.fromCredits) \($0.overage)" }.sorted()
+                        == ["ann 1500 500 0", "bob 1500 0 200"])
+                let ann: KeyStatus = try desk.status("ann")
+                #expect(ann.overage == 0 && ann.limits[0].fromCredits == 500 && ann.credits == 0)
+            }
+        }
+
         @Test func anIncompleteExportPrintsNoRows() throws {
             try ClusterHarness.run(nodes: 1) { cluster in
                 try cluster.apply(#"{"rules":[{"name":"api","quota":"9/1s"}]}"#)

@@ -74,12 +74,14 @@ extension SystemTests {
 
         @Test func aKeysOwnQuotaDoesNotEndSilently() throws {
             try withDesk { desk in
-                let refusal: String = try desk.run("key set api ann --quota 5000/720h --until 2d", code: 64)
-                #expect(try refusal.contains("ends only a plan") && desk.status("ann").isBlank, "\(refusal)")
                 try desk.run("key set api ann --quota 5000/720h")
-                for change in ["key plan api ann free", "key set api ann --until 2d"] {
-                    #expect(try desk.run(change).contains("keeps its own quota of 5000/30d"))
-                }
+                #expect(try desk.run("key plan api ann free").contains("keeps its own quota of 5000/30d"))
+                let renaming: String = try desk.cluster.folder.write("plans.csv", "key,plan\nbob,pro\nann,pro\n")
+                let refusal: String = try desk.run("key load api " + renaming, code: 1)
+                #expect(refusal.contains(":3: 'ann' would lose its own quota of 5000/30d"), "\(refusal)")
+                #expect(try desk.status("bob").isBlank && desk.status("ann").plan == "free")
+                #expect(try desk.run("key plan api ann pro").contains("--quota 5000/30d sets it again"))
+                #expect(try desk.status("ann").quota == nil)
                 #expect(try desk.run("key set api bob --credits 5 --until 2d").contains("keeps its credits"))
                 #expect(try !desk.run("key set api cy --until 2d").contains("warning"))
             }

@@ -15,14 +15,14 @@ extension Model.PastUsage {
 }
 
 extension [Model.Notice] {
-    /// Each key has the model's notices for each period, its credits and their refusals, once and in their order. A
-    /// notice of credits that is not certain may come in a later window.
+    /// Each key has the model's notices for each period, its credits, its caps and their refusals, once and in their
+    /// order. A notice of credits that is not certain may come in a later window.
     func agree(with expected: [Model.Notice], within seconds: Double) -> Bool {
         func subject(of notice: Model.Notice) -> [String] {
-            [notice.key, notice.credits == nil ? notice.per : "", "\(notice.isRefusal)"]
+            [notice.key, notice.credits == nil ? notice.per : "", "\(notice.isRefusal)", "\(notice.cap == nil)"]
         }
         func isSame(_ notice: Model.Notice, _ other: Model.Notice) -> Bool {
-            (notice.percent, notice.credits) == (other.percent, other.credits)
+            (notice.percent, notice.credits, notice.cap) == (other.percent, other.credits, other.cap)
                 && (notice.per == other.per && abs(notice.end - other.end) <= seconds
                     || other.credits != nil && !other.isCertain)
         }

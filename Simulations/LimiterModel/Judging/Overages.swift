@@ -32,6 +32,8 @@ struct Overages {
         switch change {
         case .quota: return
         case .grant(let tokens): granted += tokens
+        // A loaded row may have had a larger quota.
+        case .used(let tokens, _, paidBy: .some): granted += tokens
         case .startDay, .startMonth, .timeZone, .replay: isIrregular = true
         default: break
         }

@@ -120,6 +120,12 @@ struct Spending {
         kept = tokens < 0 ? max(0, kept + tokens) : given
     }
 
+    /// Notes that a usage was set of which credits have paid so many. A refund brings those back.
+    mutating func loadPaidCredits(_ tokens: Int) {
+        given += tokens
+        kept += tokens
+    }
+
     /// Credits that were paid before may still come back.
     mutating func setCredits(_ tokens: Int) { (given, kept, untouched) = (given + tokens, given + tokens, tokens) }
 

@@ -8,11 +8,19 @@ struct Witness {
         /// The plans of which one is stored. There are several once a plan may have ended by itself.
         var plans: [String?] = [nil]
         var terms = Model.Terms()
+        /// Whether its own quota may have ended with a plan.
+        var mayLackQuota: Bool = false
         /// A charge may then be for a job from before the erasure, and count nothing.
         var wasErased: Bool = false
         var passes = Passes()
         var spending = Spending()
         var overages = Overages()
+
+        var possibleTerms: [Model.Terms] {
+            var without: Model.Terms = terms
+            without.quota = nil
+            return mayLackQuota && without != terms ? [terms, without] : [terms]
+        }
     }
 
     private var rules: [String: Model.Rule] = [:]
@@ -173,9 +181,9 @@ struct Witness {
     /// The limits of which one decides a call.
     private func limits(of name: Model.Name, plan: String?) -> [Model.Limits] {
         guard let rule = rules[name.rule], case let key = keys[name] ?? Key() else { return [] }
-        return key.plans.map { stored in
+        return key.plans.flatMap { stored in
             let plan: String? = rule.known(stored) ?? rule.known(plan) ?? rule.plan(ofAddress: name.key)
-            return rule.limits(of: name.key, plan: plan, terms: key.terms)
+            return key.possibleTerms.map { rule.limits(of: name.key, plan: plan, terms: $0) }
         }
     }
 
@@ -189,8 +197,8 @@ struct Witness {
             keys[name]!.passes.mayDrain(underOneOf: plans.map { rule.limits(of: name.key, plan: $0) })
             let key: Key = keys[name]!
             keys[name]!.overages.mayHave(
-                (key.overages.plans + key.plans).map {
-                    rule.limits(of: name.key, plan: rule.known($0), terms: key.terms)
+                (key.overages.plans + key.plans).flatMap { plan in
+                    key.possibleTerms.map { rule.limits(of: name.key, plan: rule.known(plan), terms: $0) }
                 })
             keys[name]!.spending.interrupt()
             keys[name]!.spending.mayGrow(to: rule.allQuotas)
@@ -205,12 +213,18 @@ struct Witness {
         switch change {
         case .all(let changes): return changes.forEach { note($0, of: name, returning: tokens, at: moment) }
         case .look, .block, .until(nil, _, _): return
-        case .plan(let plan): key.plans = [plan]
+        case .plan(let plan):
+            // That may end a trial.
+            if key.plans.count > 1 { key.spending.forgetUsage() }
+            if key.plans != [plan], key.plans != [nil] { noteThatQuotaMayEnd(of: &key, in: name.rule) }
+            key.plans = [plan]
         case .until(_, let then, let newWindow):
             key.plans.append(then)
+            noteThatQuotaMayEnd(of: &key, in: name.rule)
             if newWindow != false { key.spending.forgetUsage() }
         case .quota(let quota):
             key.terms.quota = quota
+            key.mayLackQuota = key.plans.count > 1
             key.spending.mayGrow(to: quota.map { [$0] } ?? rules[name.rule]?.allQuotas ?? [])
         case .cap(let tokens): key.terms.cap = tokens
         case .grant(let tokens): key.spending.granted += tokens
@@ -218,7 +232,10 @@ struct Witness {
         case .setCredits(let tokens): key.spending.setCredits(tokens)
         case .refund: key.spending.refund(tokens, by: moment.upperBound)
         case .replay(_, let paid): key.spending.mayPay(paid, underOneOf: [])
-        case .newWindow, .used, .startDay, .startMonth, .timeZone: key.spending.forgetUsage()
+        case .used(_, _, let payers):
+            key.spending.forgetUsage()
+            key.spending.loadPaidCredits(payers?.credits ?? 0)
+        case .newWindow, .startDay, .startMonth, .timeZone: key.spending.forgetUsage()
         case .reset:
             key.spending.forgetUsage()
             key.passes = Passes()
@@ -232,8 +249,22 @@ struct Witness {
         keys[name]!.passes.mayDrain(underOneOf: limits)
     }
 
+    private func noteThatQuotaMayEnd(of key: inout Key, in rule: String) {
+        guard key.terms.quota != nil else { return }
+        key.mayLackQuota = true
+        key.spending.mayGrow(to: rules[rule]?.allQuotas ?? [])
+    }
+
     private mutating func note(_ state: Model.State, of name: Model.Name, at time: Double) {
         guard let rule = rules[name.rule] else { return }
+        // The state does not say which periods its quotas have.
+        let periods: Set<[Model.Period]> = Set(
+            keys[name]!.possibleTerms.map {
+                rule.limits(of: name.key, plan: state.plan, terms: $0).quotas.map(\.period)
+            })
+        guard periods.count == 1 else {
+            return keys[name]!.spending.show([], of: nil, credits: state.credits, at: time)
+        }
         let quotas: [Model.Quota] = rule.limits(of: name.key, plan: state.plan, terms: keys[name]!.terms).quotas
         let shown: [Spending.Shown] = zip(quotas.map(\.period.counter), state.quotas).map { counter, quota in
             // The first call opens a window by the calendar of its own plan.
@@ -243,7 +274,8 @@ struct Witness {
                 counter, quota.used, quota.used > 0 || calendars.count == 1 ? end : nil, quota.limit, quota.reserved
             )
         }
-        let isCertain: Bool = quotas.count == 1 && shown.count == 1 && keys[name]!.plans.count == 1 && !rule.isShadow
+        let isCertain: Bool =
+            quotas.count == 1 && shown.count == 1 && limits(of: name, plan: nil).count == 1 && !rule.isShadow
         keys[name]!.spending.show(shown, of: isCertain ? quotas[0] : nil, credits: state.credits, at: time)
     }
 }

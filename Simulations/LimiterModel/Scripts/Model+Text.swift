@@ -114,8 +114,11 @@ extension Model.Change {
         case .timeZone(let zone): #""timeZone":\#(json(zone))"#
         case .quota(let own): #""quota":\#(json(own.map { "\($0.tokens)/\($0.period.text)" }))"#
         case .cap(let tokens): #""cap":\#(tokens?.description ?? "null")"#
-        case .used(let tokens, nil): #""used":\#(tokens)"#
-        case .used(let tokens, let per?): #""used":{"\#(per.text)":\#(tokens)}"#
+        case .used(let tokens, let per, let payers):
+            [("used", tokens), ("fromCredits", payers?.credits), ("overage", payers?.overage)].compactMap {
+                name, part in
+                part.map { part in #""\#(name)":"# + (per.map { #"{"\#($0.text)":\#(part)}"# } ?? "\(part)") }
+            }.joined(separator: ",")
         case .until(nil, _, _): #""until":null"#
         case .until(let end?, let then, let newWindow):
             #""until":"\#(end.text)","then":\#(json(then))"# + (newWindow.map { #","thenNewWindow":\#($0)"# } ?? "")
@@ -206,7 +209,8 @@ extension Model.Answer: CustomStringConvertible {
         }
         if let time = past?.missingUntil { parts.append("missing until @\(Int(time))") }
         parts += notices.map { notice in
-            let level: String = notice.credits.map { "\($0) credits" } ?? "\(notice.percent)%"
+            let level: String =
+                notice.credits.map { "\($0) credits" } ?? notice.cap.map { "cap \($0)" } ?? "\(notice.percent)%"
             return
                 "\(notice.key) \(notice.isRefusal ? "refused" : "at") \(level) of the \(notice.per) until @\(Int(notice.end))"
         }

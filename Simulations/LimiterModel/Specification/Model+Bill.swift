@@ -135,7 +135,7 @@ extension Model {
         }
 
         /// Counts a lost call under the present plan. Credits have `paid` for some of it, whatever the quota has left.
-        mutating func replay(_ tokens: Int, paid: Int, isFree _: Bool) {
+        mutating func replay(_ tokens: Int, paid: Int) {
             count(tokens - paid, credits: 0, inRow: rows.count - 1)
             rows[rows.count - 1].fromCredits += paid
             for i in rows.indices { pay(\.overage, ofRow: i) }
@@ -211,6 +211,21 @@ extension Model {
             _ = takeOff(max(0, -more), of: nil, paid: .max, holds: [])
             pay(\.overage, ofRow: rows.count - 1)
             count(max(0, more), credits: 0, inRow: rows.count - 1)
+        }
+
+        /// Says what has paid for the window's usage. The last row takes the difference, and its quota pays for the
+        /// overage that it has room for.
+        mutating func set(_ payers: Payers, at now: Double) {
+            let (last, old): (Int, Row) = (rows.count - 1, rows.last!)
+            let limited: Int = old.used - old.free
+            let credits: Int = max(0, min(limited, payers.credits - total(\.fromCredits) + old.fromCredits))
+            let overage: Int = max(0, min(limited - credits, payers.overage - total(\.overage) + old.overage))
+            guard credits != old.fromCredits || overage != old.overage else { return }
+            rows[last] = Row(
+                plan: old.plan, limit: old.limit, included: limited - credits - overage, fromCredits: credits,
+                overage: overage, free: old.free)
+            pay(\.overage, ofRow: last)
+            if credits > 0 { rows[last].beginStretch(at: now, credits: credits, wasFree: false) }
         }
 
         /// Lets a row's quota pay for such tokens, and returns their number.

@@ -4,10 +4,18 @@ extension Model {
     /// Makes a change whole or not at all. Most changes answer with the key's state.
     mutating func make(_ change: Change, to name: Name, plan: String?) -> Answer {
         var (changed, answer): (Model, Answer) = (self, Answer(.ok))
-        let steps: [Change] = if case .all(let changes) = change { changes } else { [change] }
+        let asked: [Change] = if case .all(let changes) = change { changes } else { [change] }
+        let steps: [Change] = endingTrial(of: name, by: asked)
+        let namesQuota: Bool = asked.contains { if case .quota = $0 { true } else { false } }
         // A window that is about to end keeps the plan that it has now.
         if steps.contains(.newWindow) { changed.followPlan(of: name) }
         for (i, step) in steps.enumerated() {
+            // An own quota was agreed for the stored plan.
+            if case .plan(let new) = step, let old = rules[name.rule]?.known(self[name].storedPlan), old != new,
+                !namesQuota
+            {
+                changed[name].terms.quota = nil
+            }
             guard changed.perform(step, on: name, plan: plan, &answer) else { return Answer(.invalid) }
             if step != .look, !steps[(i + 1)...].contains(.newWindow) { changed.followPlan(of: name) }
         }
@@ -15,6 +23,28 @@ extension Model {
         if change != .look { review(name) }
         if change.showsKey { answer.state = state(of: name, limits(of: name, plan: plan)!) }
         return answer
+    }
+
+    /// A key that gets another plan during a trial begins the window that the trial's end would have begun. A trial is
+    /// a plan without overage that has such an end.
+    private func endingTrial(of name: Name, by steps: [Change]) -> [Change] {
+        guard self[name].planEnd?.newWindow == true, !steps.contains(.newWindow), let old = usualLimits(of: name),
+            old.overage == nil, old.periods.contains(where: { !$0.period.slides })
+        else { return steps }
+        for case (let place, .plan(let new)) in steps.enumerated() {
+            var after: Model = self
+            after[name].storedPlan = new
+            guard after.usualLimits(of: name)!.plan != old.plan else { break }
+            // The window goes by the calendar and the quota that the change names.
+            let rest: ArraySlice<Change> = steps[(place + 1)...].drop { step in
+                switch step {
+                case .startDay, .startMonth, .timeZone, .quota: true
+                default: false
+                }
+            }
+            return Array(steps[..<rest.startIndex]) + [.newWindow] + rest
+        }
+        return steps
     }
 
     /// Returns false if the key's rule lacks the plan or the period that the change needs.
@@ -60,14 +90,19 @@ extension Model {
         case .timeZone(let zone) where zone == nil || Unit.allCases.contains { periods.contains(.calendar($0)) }:
             self[name].terms.zone = zone
         case .quota(let quota) where quota == nil || periods.contains(quota!.period): self[name].terms.quota = quota
-        case .used(let used, let per):
+        case .used(let used, _, let payers?) where payers.credits + payers.overage > used: return false
+        case .used(let used, let per, let payers):
             let only: Period? = limits.fixedQuotas.count == 1 ? limits.longest : nil
             guard let (period, tokens) = limits.periods.first(where: { $0.period.counter == per ?? only?.counter })
             else { return false }
             var window: Window = window(of: name, period, tokens: tokens, under: limits)
             let holds: [Bill.Hold] = holds(of: name, in: period.counter, opened: window.opened)
             unbillReservations(of: name, in: window, period)
-            window.set(used: used, isFree: limits.quotas.isEmpty, holds: holds, at: now)
+            window.set(used: used, holds: holds, at: now)
+            if let payers {
+                window.bill.set(payers, at: now)
+                if window.bill.rows.last!.fromCredits > 0 { self[name].hasHadCredits = true }
+            }
             self[name].windows[period.counter] = window
             arm(name, replaced: [period.counter])
         case .newWindow where hasWindows: beginWindows(of: name, limits)
@@ -86,7 +121,7 @@ extension Model {
         self[name].credits -= paid
         for (period, quota) in limits.periods where !period.slides {
             var window: Window = window(of: name, period, tokens: quota, under: limits)
-            window.bill.replay(tokens, paid: period.counter == payer ? paid : 0, isFree: limits.quotas.isEmpty)
+            window.bill.replay(tokens, paid: period.counter == payer ? paid : 0)
             self[name].windows[period.counter] = window
         }
     }
@@ -99,8 +134,9 @@ extension Model {
         self[name].bucket.plan = plan ?? ofAddress
     }
 
-    /// Does what an operator would have done at that moment.
+    /// Stores the next plan. The key's own quota ends, unless that is the plan which it has.
     mutating func endPlan(of name: Name, as end: PlanEnd) {
+        if end.then == nil || end.then != self[name].storedPlan { self[name].terms.quota = nil }
         store(plan: end.then, for: name)
         if end.newWindow == true, let limits = usualLimits(of: name) { beginWindows(of: name, limits) }
         followPlan(of: name)

@@ -1,4 +1,4 @@
-// Notices of shares and of credits. Sliding quotas have none, since they have no windows.
+// Notices of shares, of credits and of caps. Sliding quotas have none, since they have no windows.
 
 extension Model {
     /// The highest share that a window has had a notice for, and the limit that it was a share of.
@@ -7,6 +7,8 @@ extension Model {
         var limit: Int
         var end: Double
         var wasRefused: Bool = false
+        /// The highest cap that it has had a notice for.
+        var cap: Int?
     }
 
     func notices(of rule: String) -> Answer {
@@ -60,6 +62,11 @@ extension Model {
             (notice.isCertain, notice.isOptional) = (!mayHaveLoans, mayHaveLoans)
             (notice.limit, notice.isRefusal) = (window.limit(quota.tokens), true)
             if notice.limit > 0 { tellOfRefusal(name, by: period, as: notice) }
+            if takesCredits, let cap = limits.overage,
+                period.isFixed || self[name].windows[period.counter]?.end == window.end
+            {
+                tell(name, ofCap: cap, period, as: notice)
+            }
             guard takesCredits, self[name].hasHadCredits, !self[name].hasHadLastNotice,
                 let level = rules[name.rule]!.notifyAtCredits.last
             else { continue }
@@ -82,7 +89,8 @@ extension Model {
                 limit > told.limit || replaced.contains(period.counter)
             else { continue }
             let reached: Int = 100 * spent(of: name, in: window, period) / max(1, limit)
-            self[name].told[period.counter] = Told(percent: min(told.percent, reached), limit: limit, end: told.end)
+            self[name].told[period.counter] = Told(
+                percent: min(told.percent, reached), limit: limit, end: told.end, cap: told.cap)
         }
     }
 
@@ -134,7 +142,25 @@ extension Model {
     private func told(_ name: Name, _ period: Period, before notice: Notice) -> Told {
         let old: Told? = self[name].told[period.counter].flatMap { $0.end == notice.end ? $0 : nil }
         return Told(
-            percent: old?.percent ?? 0, limit: notice.limit, end: notice.end, wasRefused: old?.wasRefused ?? false)
+            percent: old?.percent ?? 0, limit: notice.limit, end: notice.end, wasRefused: old?.wasRefused ?? false,
+            cap: old?.cap)
+    }
+
+    /// A refusal for lack of overage gives one notice in a window, and another for each higher cap.
+    private mutating func tell(_ name: Name, ofCap cap: Int, _ period: Period, as blank: Notice) {
+        let old: Told? = self[name].told[period.counter].flatMap { $0.end == blank.end ? $0 : nil }
+        guard cap > old?.cap ?? -1 else { return }
+        var notice: Notice = blank
+        notice.cap = cap
+        func isOfWindow(_ other: Notice) -> Bool { other.per == blank.per && other.end == blank.end }
+        // A higher cap may have had its notice.
+        if self[name].notices.contains(where: { $0.isOptional && isOfWindow($0) && $0.cap ?? -1 > cap }) {
+            notice.isCertain = false
+        }
+        add(notice, to: name) { isOfWindow($0) && $0.cap == cap }
+        guard !notice.isOptional else { return }
+        self[name].told[period.counter] = old ?? told(name, period, before: blank)
+        self[name].told[period.counter]!.cap = cap
     }
 
     private mutating func tellOfRefusal(_ name: Name, by period: Period, as blank: Notice) {

@@ -239,8 +239,8 @@ extension Model {
             var limits = Limits(plan: name)
             if plan?.isUnlimited != true {
                 (limits.rate, limits.quotas) = (overrides[key] ?? plan?.rate ?? rate, plan?.quotas ?? quotas)
-                limits.overage = (plan?.overage ?? (plan?.quotas == nil ? overage : nil)).map {
-                    min($0, terms.cap ?? $0)
+                limits.overage = (plan?.overage ?? (plan?.quotas == nil ? overage : nil)).flatMap {
+                    $0 == 0 ? nil : min($0, terms.cap ?? $0)
                 }
             }
             let counted: [Quota] = allQuotas + (countsDays ? [Quota(0, per: .calendar(.day, zone: longest!.zone))] : [])

@@ -130,7 +130,7 @@ extension Model {
         }
 
         /// What was reserved before does not come back to it.
-        mutating func set(used tokens: Int, isFree _: Bool, holds: [Bill.Hold], at now: Double) {
+        mutating func set(used tokens: Int, holds: [Bill.Hold], at now: Double) {
             bill.set(used: tokens, holds: holds)
             opened = now
         }

@@ -51,9 +51,8 @@ final class KeyChanges: Invariant {
                 judge(window.filter { follows($0.request) }, "after its reset", ledger, extra: extra)
             }
         // ``QuotaCounts`` judges what a grant adds, and the model the terms of keys.
-        case .grant, .show, .credit, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .used, .until, .newWindow,
-            .refund,
-            .thenNewWindow, .thenSameWindow, .cap, .erase, .replay:
+        case .grant, .show, .credit, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .used, .paid, .until,
+            .newWindow, .refund, .thenNewWindow, .thenSameWindow, .cap, .erase, .replay:
             break
         }
     }

@@ -27,7 +27,8 @@ extension ScriptRun {
             answer.notices += page.notices.map(\.notice).map {
                 Model.Notice(
                     key: String(decoding: $0.key, as: UTF8.self), per: $0.period.modelText, end: Double($0.end) / 1e9,
-                    percent: $0.percent, credits: $0.credits.map(Int.init), isRefusal: $0.isRefusal)
+                    percent: $0.percent, credits: $0.credits.map(Int.init), cap: $0.cap.map(Int.init),
+                    isRefusal: $0.isRefusal)
             }
             cursor = page.next
         }

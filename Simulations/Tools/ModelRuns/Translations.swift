@@ -21,7 +21,12 @@ extension Model.Change {
         case .quota(let own):
             [.quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])]
         case .cap(let tokens): [.cap(tokens.map(Int64.init))]
-        case .used(let tokens, let period): [.used(Int64(tokens), per: period.map(Period.init))]
+        case .used(let tokens, let period, nil): [.used(Int64(tokens), per: period.map(Period.init))]
+        case .used(let tokens, let period, let payers?):
+            Model.Change.used(tokens, per: period).actions(at: now) + [
+                .paid(Int64(payers.credits), by: .credits, per: period.map(Period.init)),
+                .paid(Int64(payers.overage), by: .overage, per: period.map(Period.init)),
+            ]
         case .until(nil, _, _): [.until(nil, then: nil)]
         case .until(let end, let then, let newWindow?):
             Model.Change.until(end, then: then).actions(at: now) + [newWindow ? .thenNewWindow : .thenSameWindow]

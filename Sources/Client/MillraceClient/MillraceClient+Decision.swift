@@ -121,6 +121,8 @@ extension MillraceClient {
         }
         /// Whether the key has a quota of 0 and too few credits. Waiting does not help it.
         public var needsCredits: Bool { core.needsCredits }
+        /// Whether the key was refused for lack of overage: it has reached its cap, or the most that its plan allows.
+        public var isCapped: Bool { core.isCapped }
         /// How long until the bucket is full again, or until the window ends.
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
         /// A time after which its bucket has one token more.

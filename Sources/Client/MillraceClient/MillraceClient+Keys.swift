@@ -76,7 +76,8 @@ extension MillraceClient {
 
     /// Stores a plan for a key; nil removes the stored one. See ``reset(_:key:)``.
     ///
-    /// The window's count goes on, and what the key has used so far is billed under the plan that has counted it.
+    /// The window's count goes on, and what the key has used so far is billed under the plan that has counted it. A
+    /// key that leaves a trial begins a new window, and one that leaves its stored plan loses its own quotas.
     public func setPlan(_ rule: String, key: String, to plan: String?) async throws {
         try await send([.plan(plan)], rule, key: key)
     }

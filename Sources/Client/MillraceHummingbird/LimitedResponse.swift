@@ -121,7 +121,9 @@ enum LimitedResponse {
         switch decision.refusedBy {
         case .rate: return #","refusedBy":"rate""#
         case .block: return #","refusedBy":"block""#
-        case .quota(let quota): return #","refusedBy":"quota","per":"\#(period(of: quota))""#
+        case .quota(let quota):
+            return #","refusedBy":"quota","per":"\#(period(of: quota))""#
+                + (decision.isCapped ? #","capped":true"# : "")
         case nil: return ""
         }
     }

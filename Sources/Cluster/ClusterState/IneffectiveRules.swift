@@ -1,6 +1,6 @@
 package import MillraceLimiterCore
 
-/// Finds settings that would have no effect on slots.
+/// Finds rules that would not do what they say: settings without effect on slots, and meters that are none.
 ///
 /// This is checked when rules are submitted. Rules that are already in a log or a snapshot still load.
 package enum IneffectiveRules {
@@ -16,6 +16,12 @@ package enum IneffectiveRules {
                 touched[new.name] = new
                 changed.insert(new.name)
             }
+        }
+        // A domain's own rules come in another kind of change, and may be edited afterwards.
+        for case let rule? in changed.sorted().map(next(named:)) where rule.isGuardByName {
+            if current.place(ofRule: rule.name).map({ current[$0].rule.isGuardByName }) == true { continue }
+            return "rule '\(rule.name)': names that begin with '\(AccountPolicy.prefixOfDomains)' are for Envoy's "
+                + "domains, whose quotas are no meters: choose another name, or add 'lend: true' if it bills nobody"
         }
         let trials: [String] = current.indices.filter { current[$0].rule.tries.map(changed.contains) == true }
             .map { current[$0].rule.name }

@@ -60,6 +60,9 @@ extension ByteWriter {
         case .quota(let period?):
             write(UInt8(4))
             write(plain: period)
+        case .cap(let period):
+            write(UInt8(5))
+            write(plain: period)
         }
     }
 }
@@ -74,6 +77,7 @@ extension ByteReader {
             case 2: .room
             case 3: .quota(nil)
             case 4: .quota(try readPlainPeriod())
+            case 5: .cap(try readPlainPeriod())
             case let kind: throw DecodingFailure("an unknown cause \(kind) of a refusal")
             }
         return PastRefusal(at: ClockTime(ns: -age), cost: cost, cause: cause)

@@ -69,7 +69,7 @@ package struct AccountImage: Sendable {
         guard !now.semantics.lacksRows else { return }
         books.store.splits.encode(into: &writer, at: now)
         books.expired.encode(into: &writer)
-        books.skippedEnds.encode(into: &writer)
+        books.skippedEnds.encode(into: &writer, now.semantics)
         chores.encode(into: &writer)
         writer.write(each: books.rules.briefUntil.sorted { $0.key < $1.key }) { writer, rule in
             writer.write(rule.key)
@@ -128,7 +128,7 @@ extension AccountTable {
         guard !semantics.lacksRows else { return }
         try books.store.splits.read(from: &reader, semantics)
         try books.expired.read(from: &reader)
-        try books.skippedEnds.read(from: &reader)
+        try books.skippedEnds.read(from: &reader, semantics)
         try chores.read(from: &reader)
         for _ in 0..<(try reader.readCount(bytesEach: 16)) {
             let rule: UInt64 = try reader.read()

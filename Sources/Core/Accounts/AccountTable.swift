@@ -366,7 +366,9 @@ package struct AccountTable: ~Copyable {
             guard let id = books.store.planEnds.takeDue(at: now.time) else { return }
             let time: Int64 = max(before.time, books.store.planEnds.time(of: id))
             if !semantics.losesPlansToLeaps, time > now.retentionTime, now.time - time > ClusterClock.tolerance {
-                books.skippedEnds.add(books.store.planEnds[id]!, of: books.store.plans[id]?.plan, for: id)
+                let end: PlannedEnd = books.store.planEnds[id]!
+                let plan = EndedPlan(of: books.load(id, rule: end.rule), by: end.end, semantics)
+                books.skippedEnds.add(end, of: plan, for: id)
             }
             books.now.clock.time = time
             books.now.clock.refill.time = max(before.refill.time, now.refill.time - (now.time - time))
@@ -390,11 +392,11 @@ package struct AccountTable: ~Copyable {
         for (id, end, plan) in books.skippedEnds.all(after: clock.time) {
             var account: Account = books.load(id, rule: end.rule)
             guard let policy = account.policy else { continue }
-            KeyChanges(at: books.now).undo(end, of: plan.map { StoredPlan(plan: $0, rule: end.rule) }, in: &account)
+            KeyChanges(at: books.now).undo(end, of: plan, in: &account)
             books.save(account)
             guard account.setting.home == nil, let key = account.name?.key else { continue }
             endedPlans.append(
-                KeyRequest(rule: policy.name, key: key.array, action: .plan(plan.flatMap(policy.name(of:)))))
+                KeyRequest(rule: policy.name, key: key.array, action: .plan(plan.stored.flatMap(policy.name(of:)))))
         }
         books.skippedEnds = SkippedEnds()
     }

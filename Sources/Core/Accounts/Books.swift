@@ -190,7 +190,7 @@ struct Books: Sendable {
     func notify(
         _ account: inout Account, of ruling: borrowing Ruling, on request: borrowing AccountRequest, at now: Moment
     ) {
-        guard ruling.answer.result == .refused(by: .quota), account.policy?.bookkeeping.hasNotices == true,
+        guard ruling.answer.result == .refused(by: .quota), account.policy?.notifiesOfRefusals == true,
             case .rule = request.limits,
             request.terms?.need != .optional, request.cost > 0, !now.semantics.notifiesOnlyOnce
         else { return }

@@ -123,13 +123,18 @@ struct KeyListing {
             current.billed.start = bill.current.start
         }
         let previous = KeptWindow(counter: counter, used: window.counter.previousUsed, billed: bill.previous)
+        func older(endingAfter time: Int64) -> [KeptWindow] {
+            ((account.kept?.all ?? []) + tally.windows(displacedBy: window, at: now)).filter {
+                $0.counter == counter && $0.billed.end > time && policy.keeps($0, at: now.clock)
+            }
+        }
         switch which {
         case .current: return current.used > 0 || window.figures?.end ?? 0 > 0 ? [current] : []
-        case .previous: return previous.used > 0 ? [previous] : []
+        case .previous:
+            let all: [KeptWindow] = older(endingAfter: window.terms.onePeriod(before: now.time)) + [previous]
+            return KeptWindow.ordered(all.filter { $0.used > 0 })
         case .since(let time):
-            let older: [KeptWindow] = (account.kept?.all ?? []) + tally.windows(displacedBy: window, at: now)
-            let all: [KeptWindow] =
-                older.filter { $0.counter == counter && policy.keeps($0, at: now.clock) } + [previous, current]
+            let all: [KeptWindow] = older(endingAfter: time) + [previous, current]
             return KeptWindow.ordered(all.filter { $0.used > 0 && $0.billed.end > time })
         }
     }

@@ -104,6 +104,14 @@ package struct Semantics: Equatable, Sendable {
     package var resetsInPlace: Bool = false
     /// A reset also drops the ended windows of a month that the rule has lost.
     package var resetsEndedWindows: Bool = false
+    /// A key's own quotas outlive its plan.
+    package var keepsOwnQuotas: Bool = false
+    /// Another plan only cancels a trial's end, and so shares its window with the trial.
+    package var keepsWindowOfTrial: Bool = false
+    /// A refusal for lack of overage has no notice, and `overage: 0` counts as a cap.
+    package var ignoresReachedCaps: Bool = false
+    /// A change of a rule is harmless although it removes a plan that calls name.
+    package var ignoresNamedPlans: Bool = false
     /// A window has each notice once, whatever its limit becomes, and a refusal causes none.
     package var notifiesOnlyOnce: Bool = false
     /// A key has the plan of a range of addresses only if it begins as that range is written.

@@ -41,6 +41,8 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         package var refusedBy: String
         /// The quota's period, if that is known.
         package var per: String?
+        /// True if the key lacked overage after that quota; otherwise nil.
+        package var capped: Bool?
         package var cost: Int64
 
         package init(at: String, refusedBy: String, per: String?, cost: Int64) {

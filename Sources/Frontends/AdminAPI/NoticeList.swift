@@ -11,7 +11,7 @@ package struct NoticeList: Codable, Equatable, Sendable {
         (self.notices, self.next, missed) = (notices, next, hasMissed ? true : nil)
     }
 
-    /// A key has reached a share of a quota, or its credits have fallen to a level.
+    /// A key has reached a share of a quota or its cap, or its credits have fallen to a level.
     package struct Entry: Codable, Equatable, Sendable {
         package var rule: String
         /// `\xff` stands for one byte.
@@ -19,9 +19,10 @@ package struct NoticeList: Codable, Equatable, Sendable {
         /// The quota's period, and the end of the window.
         package var per: String
         package var end: String
-        /// A notice has one of the two.
+        /// A notice has one of the three.
         package var percent: Int?
         package var credits: Int64?
+        package var cap: Int64?
         /// True if a quota has refused a call, whatever the key has left; otherwise nil.
         package var refused: Bool?
         package var at: String
@@ -30,10 +31,10 @@ package struct NoticeList: Codable, Equatable, Sendable {
 
         package init(
             rule: String, key: String, per: String, end: String, percent: Int?, credits: Int64? = nil,
-            refused: Bool? = nil, at: String,
-            cursor: String
+            cap: Int64? = nil, refused: Bool? = nil, at: String, cursor: String
         ) {
             (self.rule, self.key, self.per, self.end) = (rule, key, per, end)
+            self.cap = cap
             self.refused = refused
             (self.percent, self.credits, self.at, self.cursor) = (percent, credits, at, cursor)
         }

@@ -5,11 +5,11 @@ import MillraceCommandLineSupport
 import MillraceServer
 import MillraceTerminalOutput
 
-/// `millrace notices`: the keys that have reached a share of a quota, or whose credits run low.
+/// `millrace notices`: the keys that have reached a share of a quota or their cap, or whose credits run low.
 struct NoticesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "notices",
-        abstract: "Print which keys have reached a share of a quota, or are low on credits, oldest first.",
+        abstract: "Print which keys have reached a share of a quota or their cap, or are low on credits, oldest first.",
         discussion: """
               millrace notices api --follow
 

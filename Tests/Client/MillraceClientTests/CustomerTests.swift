@@ -77,7 +77,8 @@ extension SystemTests {
 
                 #expect(await code { try await client.setCap("api", key: "ann", to: -1) } == .refused)
                 try await client.setCap("api", key: "ann", to: 70)
-                #expect(try await client.tryAcquire("api", key: "ann", cost: 21).outcome == .limited)
+                let refusal: MillraceClient.Decision = try await client.tryAcquire("api", key: "ann", cost: 21)
+                #expect(refusal.outcome == .limited && refusal.isCapped && !decision.isCapped)
                 let state: MillraceClient.KeyState = try await client.keyState("api", key: "ann")
                 #expect(state.cap == 70 && state.overage == 50 && state.remaining == 20)
                 #expect(state.limits.map(\.limit) == [170] && state.limits.map(\.overageLimit) == [70])

@@ -87,8 +87,12 @@ def test_a_planned_end_begins_a_new_window_unless_told_otherwise(limiter, key, c
 def test_overage_comes_after_credits_and_ends_at_the_cap(limiter, key):
     limiter.set_key("api", key, cap=30, credits=5)
     assert limiter.set_key("api", key, plan="metered").kept_terms == ("cap",)
-    assert [limiter.acquire("api", key, cost).allowed for cost in (225, 11)] == [True, False]
+    decisions = [limiter.acquire("api", key, cost) for cost in (225, 11)]
+    assert [(decision.allowed, decision.capped) for decision in decisions] == [(True, False), (False, True)]
+    notices = [notice for notice in limiter.notices("api", follow=False) if notice.key == key and notice.cap]
+    assert [(notice.cap, notice.refused, notice.percent) for notice in notices] == [(30, True, 0)]
     state = limiter.key_state("api", key)
+    assert [(refusal.refused_by, refusal.capped) for refusal in state.recent_refusals] == [("quota", True)]
     assert (state.overage, state.cap, state.limits[0].overage, state.limits[0].overage_limit) == (20, 30, 20, 30)
     assert [(row.used, row.from_credits, row.overage) for row in limiter.key_usage("api", key)] == [(225, 5, 20)]
     with pytest.raises(InvalidCall, match="cap"):

@@ -25,10 +25,10 @@ struct RuleLossTests {
         let name: String
         private var wall: Int64 = 1_800_000_000_000_000_000
 
-        init(_ rule: Rule) {
+        init(_ rule: Rule, format: Format = .newest) {
             name = rule.name
             apply(.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())))
-            apply(.upgrade(to: .newest))
+            apply(.upgrade(to: format))
             #expect(change(.put(rule), when: .ifHarmless(surveyed: 0)) == nil)
         }
 
@@ -59,13 +59,13 @@ struct RuleLossTests {
             operate([.change(KeyRequest(rule: name, items: items), by: .unknown)])
         }
 
-        func call(_ keys: [String]) {
+        func call(_ keys: [String], plan: String? = nil) {
             let rule: UInt64 = state.accounts.hash(ofRule: name)
             operate(
                 keys.map { key in
                     var request = AccountRequest(
                         account: state.accounts.account(of: Array(key.utf8), rule: name).id,
-                        limits: .rule(rule, plan: .none), cost: 1, count: 1)
+                        limits: .rule(rule, plan: plan.map(PlanID.init(name:)) ?? .none), cost: 1, count: 1)
                     request.key = KeyBytes(Array(key.utf8))
                     return .request(request)
                 })
@@ -158,6 +158,46 @@ struct RuleLossTests {
             log.call([key])
             #expect(try log.lost(by: .delete(rule.name)).isEmpty != isBill, "\(rule), \(key)")
         }
+    }
+
+    @Test func aPlanThatCallsNameIsMissedWhileTheirWindowIsOpen() throws {
+        let renaming: RuleChange = .put(try Self.rule(plans: ["free", "team"]))
+        let log = Log(try Self.rule())
+        log.call(["ann", "203.0.113.7"], plan: "pro")
+        log.call(["bob"], plan: "free")
+        #expect(try log.lost(by: renaming) == [.namedPlan("pro")])
+        #expect(try log.lost(by: .put(Self.rule(plans: ["free", "pro", "team"]))) == [])
+        log.call(["ann"], plan: "free")
+        #expect(try log.lost(by: renaming) == [.namedPlan("pro")])
+        log.pass(days: 31)
+        #expect(try log.lost(by: renaming) == [])
+    }
+
+    @Test(arguments: [(Format.rows, nil), (.audit, RuleCondition.needsSurvey)])
+    func aCallThatNamesAPlanEndsTheWatchOfItsRemoval(format: Format, refusal: String?) throws {
+        let renaming: RuleChange = .put(try Self.rule(plans: ["free", "team"]))
+        let log = Log(try Self.rule(), format: format)
+        #expect(log.change(renaming, when: .ifHarmless(surveyed: 0)) == RuleCondition.needsSurvey)
+        let surveyed: LogIndex = log.state.applied
+        log.call(["ann"], plan: "pro")
+        #expect(log.change(renaming, when: .ifHarmless(surveyed: surveyed)) == refusal)
+    }
+
+    @Test func aMeterCannotHaveANameOfEnvoysDomains() throws {
+        func refusal(_ rule: Rule, replacing old: Rule? = nil) -> String? {
+            IneffectiveRules.refusal(of: [.put(rule)], to: old.map { [VersionedRule(rule: $0, version: 1)] } ?? [])
+        }
+        let edge: Rule = try Self.rule(name: "envoy.edge")
+        let rate = try Rule(name: edge.name, limit: Limit(tokens: 1, per: Self.day, burst: 1))
+        #expect(refusal(edge)?.contains("choose another name") == true && refusal(edge, replacing: rate) != nil)
+        #expect(try refusal(Self.rule(name: "envoy.edge.api")) != nil)
+        for fine in try [
+            rate, edge.lending(), Self.rule(journal: Self.month, name: edge.name), Self.rule(name: "envoy"),
+        ] {
+            #expect(refusal(fine) == nil, "\(fine)")
+        }
+        // A domain has made it, or an earlier release has stored it.
+        #expect(try refusal(Self.rule(tokens: 5, name: edge.name), replacing: edge) == nil)
     }
 
     @Test func aLostJournalNeedsNoKeys() throws {

@@ -34,7 +34,9 @@ struct RefusalInquiryTests {
     }
 
     @Test func messagesSurviveTheirEncodingAndNoPartOfOneIsTaken() throws {
-        let causes: [PastRefusal.Cause] = [.rate, .block, .room, .quota(nil), .quota(.calendar(.month))]
+        let causes: [PastRefusal.Cause] = [
+            .rate, .block, .room, .quota(nil), .quota(.calendar(.month)), .cap(.calendar(.month)),
+        ]
         let messages: [RefusalMessage] = [
             .question(number: 7, [BucketID(high: 1, low: 2)]), .answer(number: 7, causes.map { refusal(at: -5, $0) }),
         ]

@@ -103,6 +103,10 @@ import Testing
                     [.until(.after(Self.hour), then: nil), .thenSameWindow]
                 ),
                 ("PUT", "", #"{"cap":500}"#, [.cap(500)]), ("PUT", "", #"{"cap":null}"#, [.cap(nil)]),
+                (
+                    "PUT", "", #"{"overage":1,"fromCredits":2,"used":5}"#,
+                    [.used(5, per: nil), .paid(2, by: .credits, per: nil), .paid(1, by: .overage, per: nil)]
+                ),
                 ("PUT", "", #"{"quota":null,"until":"1h"}"#, [.quotas([]), .until(.after(Self.hour), then: nil)]),
                 ("PUT", "", #"{"until":null,"thenNewWindow":false}"#, [.until(nil, then: nil)]),
                 ("PUT", "", #"{"until":"2027-01-01","then":null}"#, [.until(.date(Self.newYear), then: nil)]),
@@ -177,8 +181,9 @@ import Testing
                 ("PUT", "/k", #"{"credits":-1}"#, 400, "negative"), ("PUT", "/k", #"{"credits":null}"#, 400, "write 0"),
                 ("PUT", "/k", #"{"cap":-1}"#, 422, "a cap must be 0 to"),
                 ("PUT", "/k", #"{"cap":"none"}"#, 400, "'cap'"),
-                ("PUT", "/k", #"{"quota":"5/month","until":"2s"}"#, 422, "put that quota into a plan"),
-                ("PUT", "", #"{"keys":{"a":{"quota":"5/month","until":"2s"}}}"#, 422, "put that quota into a plan"),
+                ("PUT", "/k", #"{"overage":0}"#, 422, "is a part of 'used'"),
+                ("PUT", "/k", #"{"used":{"month":5},"fromCredits":1}"#, 422, "in the same form"),
+                ("PUT", "", #"{"keys":{"a":{"used":5,"fromCredits":3,"overage":3}}}"#, 422, "together they must be"),
                 ("PUT", "", #"{"keys":{"a":{"plan":"x"},"b":[]}}"#, 400, "has no change"),
                 ("GET", "/k/usage?partial=1", "", 400, "true or false"),
                 ("PUT", "/k", #"{"startDay":32}"#, 422, "day 1 to 31"),

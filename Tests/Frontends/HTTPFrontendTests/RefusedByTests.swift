@@ -11,10 +11,11 @@ import Testing
 
     /// Returns the end of the answer to each call, from `refusedBy` on. The rule has a rate of one token an hour.
     private func refusals(
-        burst: Int64, quotas: [Quota], blockFor: Int64? = nil, calls: [(path: String, cost: Int)], hasQuickPath: Bool
+        burst: Int64, quotas: [Quota], overage: Int64? = nil, blockFor: Int64? = nil,
+        calls: [(path: String, cost: Int)], hasQuickPath: Bool
     ) async throws -> [String] {
         let rule: Rule = try Rule(name: "sold", limit: Limit(tokens: 1, per: Self.hour, burst: burst))
-            .with(quotas: quotas, blockFor: blockFor)
+            .with(quotas: quotas, overage: overage, blockFor: blockFor)
         return try await Bench.run(hasQuickPath: hasQuickPath) { (bench) async throws -> [String] in
             _ = try await bench.control.apply([rule], by: "test")
             var ends: [String] = []
@@ -53,6 +54,14 @@ import Testing
             burst: 5, quotas: [Quota(tokens: 5, per: .calendar(.year))], blockFor: Self.hour,
             calls: Self.calls + [("charge", 4), ("charge", 4)], hasQuickPath: hasQuickPath)
         #expect(ends == ["200", #""block""#, #""block""#, #""block""#, "200", "200", "200"])
+    }
+
+    @Test(arguments: [true, false]) func aLackOfOverageIsNamed(hasQuickPath: Bool) async throws {
+        let ends: [String] = try await refusals(
+            burst: 9, quotas: [Quota(tokens: 3, per: .calendar(.year))], overage: 2, calls: Self.calls,
+            hasQuickPath: hasQuickPath)
+        let capped: String = #""quota","per":"year","capped":true"#
+        #expect(ends == ["200", capped, capped, capped, "200"])
     }
 
     @Test func aShadowRuleRefusesNobody() async throws {

@@ -141,7 +141,7 @@ extension Model.Answer {
             Model.Notice(
                 key: $0["key"] as? String ?? "", per: $0["per"] as? String ?? "",
                 end: try time($0["end"] as? String ?? ""), percent: $0["percent"] as? Int ?? 0,
-                credits: $0["credits"] as? Int, isRefusal: $0["refused"] != nil)
+                credits: $0["credits"] as? Int, cap: $0["cap"] as? Int, isRefusal: $0["refused"] != nil)
         }
     }
 }

@@ -24,7 +24,7 @@ struct EditedExportTests {
 
     @Test(arguments: [
         "note,key,plan,per,end,used\nx,'007,'1.5,month,2027-02-01T00:00:00Z,56",
-        "Used;Per;Plan;Key\n56,0;month;'1.5;'007", "key,plan,per,used,From Credits\n'007,1.5,month,56.0,0",
+        "Used;Per;Plan;Key\n56,0;month;'1.5;'007", "key,plan,per,used,From Credits\n'007,1.5,month,56.0,",
         "key,plan,per,used\n007,1.5,month,56/month",
     ])
     func columnsMayChange(text: String) throws {
@@ -32,10 +32,36 @@ struct EditedExportTests {
         #expect(json == #"{"keys":{"007":{"plan":"1.5","used":{"month":56}}}}"#)
     }
 
-    @Test func onlyRowsThatCreditsHavePaidForGetAWarning() throws {
-        let text = "key,per,used,fromCredits,limit\na,month,5,0,9\nb,month,12,3,9\nc,month,5,0.0,9\nd,month,19,10,9"
-        let columns = try table(text).columns
-        #expect(columns.paidRows.first?.line == 3 && columns.paidRows.count == 2 && columns.others.isEmpty)
+    @Test func aRowKeepsWhatHasPaidForIt() throws {
+        let table: KeyTable = try table("key,per,overage,used,From Credits,limit\na,month,2,14,3.0,9\nb,,,12,3,9")
+        #expect(
+            table.rows.map { KeyTerm.json($0.actions) } == [
+                #"{"used":{"month":14},"fromCredits":{"month":3},"overage":{"month":2}}"#,
+                #"{"used":12,"fromCredits":3}"#,
+            ])
+        #expect(table.columns.others.isEmpty)
+    }
+
+    @Test(arguments: [("10,6,5", "more than 10"), ("10,-1,0", "found '-1'"), ("2000,0,1.000", "without separators")])
+    func payersThatCannotBeRightAreRefused(cells: String, message: String) throws {
+        let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) {
+            try table("key,used,fromCredits,overage\na," + cells)
+        }
+        #expect(fault.line == 2 && fault.message.contains(message), "\(fault)")
+    }
+
+    @Test(arguments: [
+        ("key,plan\na,new", true), ("key,plan\na,", true), ("key,plan\na,pro", false), ("key,cap\na,5", false),
+        ("key,plan,quota\na,new,5/month", false), ("key,plan,quota\na,new,", false),
+    ])
+    func aRowThatDropsAnOwnQuotaIsFound(text: String, drops: Bool) throws {
+        var status = KeyStatus(limits: [])
+        status.plan = "pro"
+        status.quota = ["5000/month"]
+        let row: KeyTable.Row = try table(text).rows[0]
+        #expect(!row.dropsOwnQuota(of: status))
+        status.planStored = true
+        #expect(row.dropsOwnQuota(of: status) == drops)
     }
 
     @Test func onlyAnExportsApostropheIsRemoved() throws {

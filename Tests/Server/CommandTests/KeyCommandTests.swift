@@ -137,7 +137,7 @@ import Testing
 
     @Test(arguments: [
         ("key set a k --until soon", "a duration such as 14d"), ("key set a k --until none --then b", "add --until"),
-        ("key set a k --then-same-window", "add --until"), ("key set a k --quota 5/day --until 2s", "ends only a plan"),
+        ("key set a k --then-same-window", "add --until"),
         ("key grant a k 5 --take-back", "add --lasting"), ("key list a --top 5", "add --sort"),
         ("key list a --sort used --top 0", "from 1 to"), ("usage a --since 2027-01", "such as 2027-01-01"),
         ("usage a --since 2027-01-01 --previous", "either"), ("usage a --key k --prefix k", "cannot be combined"),

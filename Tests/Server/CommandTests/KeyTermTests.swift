@@ -30,7 +30,11 @@ struct KeyTermTests {
         }
         let export: String = UsageRow.heading + "\n" + rows.map { $0.line(.csv) }.joined()
         let table = try KeyTable(export, now: Date(timeIntervalSince1970: 86_399))
-        #expect(table.rows.map { KeyTerm.json($0.actions) } == [#"{"plan":null,"used":{"day":3,"month":40}}"#])
+        #expect(
+            table.rows.map { KeyTerm.json($0.actions) } == [
+                #"{"plan":null,"used":{"day":3,"month":40},"fromCredits":{"day":0,"month":0},"#
+                    + #""overage":{"day":0,"month":0}}"#
+            ])
         let late = #expect(throws: CSVReader.Fault.self) {
             try KeyTable(export, now: Date(timeIntervalSince1970: 86_400))
         }

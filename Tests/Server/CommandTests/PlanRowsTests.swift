@@ -23,8 +23,10 @@ struct PlanRowsTests {
         let table: KeyTable = try table([Self.heading] + Self.rows)
         #expect(
             KeyTable.json(table.rows[...])
-                == #"{"keys":{"a":[{"used":{"month":0,"day":0}},{"plan":"pro","used":{"month":5000}},"#
-                + #"{"plan":"staff","used":{"month":5030,"day":4}},{"plan":"free","used":{"month":5037,"day":11}}]}}"#)
+                == #"{"keys":{"a":[{"used":{"month":0,"day":0}},"#
+                + #"{"plan":"pro","used":{"month":5000},"overage":{"month":400}},"#
+                + #"{"plan":"staff","used":{"month":5030,"day":4},"overage":{"month":400,"day":0}},"#
+                + #"{"plan":"free","used":{"month":5037,"day":11},"overage":{"month":400,"day":0}}]}}"#)
         #expect(Set(table.firstOfPlans.map(\.plan)) == ["pro", "staff", "free"] && table.columns.others.isEmpty)
     }
 
@@ -50,7 +52,10 @@ struct PlanRowsTests {
 
     @Test func withoutPlansTheRowsAreAddedUp() throws {
         let rows = Self.rows.map { $0.replacing(/,[a-z]+/, with: "", maxReplacements: 1) }
-        #expect(try steps(["key,per,start,end,used,overage"] + rows) == [#"{"used":{"month":5037,"day":11}}"#])
+        #expect(
+            try steps(["key,per,start,end,used,overage"] + rows) == [
+                #"{"used":{"month":5037,"day":11},"overage":{"month":400,"day":0}}"#
+            ])
     }
 
     @Test(arguments: [

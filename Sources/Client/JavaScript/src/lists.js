@@ -61,7 +61,7 @@ export async function* notices(cluster, options) {
     }
     for (const notice of page.notices) {
       signal?.throwIfAborted();
-      yield { ...("credits" in notice && { percent: 0 }), ...notice, key: keyFromList(notice.key) };
+      yield { percent: 0, ...notice, key: keyFromList(notice.key) };
     }
     if (!follow && page.notices.length === 0) return;
     filters.after = page.next;

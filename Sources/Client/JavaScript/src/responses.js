@@ -18,10 +18,10 @@ export function problem(status, members) {
 
 /** @type {(decision: API.Decision, rule: string) => { status: number, body: string }} */
 export function refusal(decision, rule) {
-  const { refusedBy, per, needsCredits, violatedPolicies = [decision.rule ?? rule] } = decision;
+  const { refusedBy, per, capped, needsCredits, violatedPolicies = [decision.rule ?? rule] } = decision;
   const whyNever = needsCredits ? "the request needs more credits" : "the request costs more than the limit";
   const detail = decision.retryAfterMs === null ? whyNever : "try again later";
-  return problem(429, { detail, "violated-policies": violatedPolicies, refusedBy, per, needsCredits });
+  return problem(429, { detail, "violated-policies": violatedPolicies, refusedBy, per, capped, needsCredits });
 }
 
 /**

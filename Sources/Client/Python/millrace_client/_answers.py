@@ -69,6 +69,8 @@ class Decision(BaseDecision):
     """The kind of limit that has refused. A refusal with `no_room`, or of a cost that can never pass, has none."""
     per: str | None = None
     """The period of the quota that has refused, such as "month"."""
+    capped: bool = False
+    """The key lacks overage: it has reached its cap, or the most that its plan allows."""
     plan: str | None = None
     unlimited: bool = False
     blocked: bool = False
@@ -158,6 +160,8 @@ class Refusal:
     per: str | None
     """The period of the quota that has refused, such as "month", if the node knows it."""
     cost: int
+    capped: bool = False
+    """The key has lacked overage after that quota."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -214,7 +218,7 @@ class Usage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Notice:
-    """A key has reached one of the shares in its rule's `notifyAt`, or a balance in `notifyAtCredits`."""
+    """A key has reached one of the shares in its rule's `notifyAt`, a balance in `notifyAtCredits`, or its cap."""
 
     rule: str
     key: str
@@ -223,7 +227,7 @@ class Notice:
     end: datetime
     """When the window ends."""
     percent: int
-    """The share. It is 0 in a notice of credits."""
+    """The share. It is 0 in a notice of credits or of a cap."""
     at: datetime
     cursor: str
     """Pass this as `after` to go on with the next notice."""
@@ -231,6 +235,8 @@ class Notice:
     """In a notice of credits, the level to which the balance has fallen."""
     refused: bool = False
     """Whether a quota has refused a call. The key need not have reached the share or the level then."""
+    cap: int | None = None
+    """If a call was refused for lack of overage, the most that the key may have."""
 
 
 def decision_of(answer: Answer, invocation: Invocation | None = None) -> Decision:
@@ -270,6 +276,7 @@ def _decision_in(
     draft.permit = get("permit")
     draft.refused_by = get("refusedBy")
     draft.per = get("per")
+    draft.capped = get("capped", False)
     draft.plan = get("plan")
     draft.unlimited = get("unlimited", False)
     draft.blocked = get("blocked", False)
@@ -344,6 +351,7 @@ def notice_of(entry: dict[str, Any]) -> Notice:
         end=datetime.fromisoformat(entry["end"]),
         percent=entry.get("percent", 0),
         credits=entry.get("credits"),
+        cap=entry.get("cap"),
         refused=entry.get("refused", False),
         at=datetime.fromisoformat(entry["at"]),
         cursor=entry["cursor"],
@@ -356,7 +364,11 @@ def _is_replayed(answer: Answer) -> bool:
 
 def _refusal_of(body: dict[str, Any]) -> Refusal:
     return Refusal(
-        at=datetime.fromisoformat(body["at"]), refused_by=body["refusedBy"], per=body.get("per"), cost=body["cost"]
+        at=datetime.fromisoformat(body["at"]),
+        refused_by=body["refusedBy"],
+        per=body.get("per"),
+        cost=body["cost"],
+        capped=body.get("capped", False),
     )
 
 

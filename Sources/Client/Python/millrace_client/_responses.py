@@ -36,7 +36,12 @@ def problem(status: HTTPStatus, detail: str, headers: dict[str, str], **members:
 
 
 def refusal(decision: Decision, rule: str) -> Rejection:
-    members = present(refusedBy=decision.refused_by, per=decision.per, needsCredits=decision.needs_credits or None)
+    members = present(
+        refusedBy=decision.refused_by,
+        per=decision.per,
+        capped=decision.capped or None,
+        needsCredits=decision.needs_credits or None,
+    )
     members["violated-policies"] = decision.violated_policies or [decision.rule or rule]
     return problem(HTTPStatus.TOO_MANY_REQUESTS, "the request is over the limit", decision.headers, **members)
 

@@ -190,6 +190,9 @@ struct KeyRequests: ~Copyable {
         if let fault = request.fault { return .refused(fault) }
         guard request.parts.allSatisfy({ Rule.isName($0.rule) }) else { return .noSuchRule }
         guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
+        if state.format < .audit, request.parts.contains(where: { $0.items.contains(where: \.action.namesPayer) }) {
+            return .refused("'fromCredits' and 'overage' need log format 16: upgrade all nodes first")
+        }
         guard open.count < KeyRequests.maximumCount, bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
         }

@@ -123,9 +123,10 @@ extension KeyRequest.Action {
     fileprivate var places: Int {
         switch self {
         case .plan(nil), .block(nil), .startDay(nil), .startMonth(nil), .timeZone(nil), .quotas([]), .setCredits(0),
-            .show, .reset, .until(nil, _), .thenNewWindow, .thenSameWindow, .cap(nil), .credit(..<0), .refund, .erase:
+            .show, .reset, .until(nil, _), .thenNewWindow, .thenSameWindow, .cap(nil), .credit(..<0), .refund, .erase,
+            .paid(0, _, _):
             0
-        case .until, .plan, .block, .credit, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .cap: 1
+        case .until, .plan, .block, .credit, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .cap, .paid: 1
         case .grant, .used, .newWindow, .replay: 2
         }
     }

@@ -27,6 +27,10 @@ extension Semantics {
         }
         if format <= 15 {
             lacksAudit = true
+            keepsOwnQuotas = true
+            keepsWindowOfTrial = true
+            ignoresReachedCaps = true
+            ignoresNamedPlans = true
             followsLimitsOnlyUp = true
             ignoresMarks = true
             sharesQuotasAcrossPeriods = true

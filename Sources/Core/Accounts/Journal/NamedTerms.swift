@@ -19,8 +19,8 @@ extension JournalLine.Terms {
                 case .timeZone: .timeZone(own.timeZone?.name)
                 case .block: .blockedUntil(account.block?.until)
                 case .reset: wasBlocked ? .blockedUntil(nil) : nil
-                case .show, .grant, .credit, .setCredits, .used, .thenNewWindow, .thenSameWindow, .newWindow, .refund,
-                    .erase, .replay:
+                case .show, .grant, .credit, .setCredits, .used, .paid, .thenNewWindow, .thenSameWindow, .newWindow,
+                    .refund, .erase, .replay:
                     nil
                 }
             if let term, !all.contains(term) { all.append(term) }

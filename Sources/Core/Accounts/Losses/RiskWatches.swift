@@ -60,7 +60,7 @@ package struct RiskWatches: Sendable {
         guard !isEmpty else { return [] }
         var keys: [Touched] = []
         func count(in account: BucketID, of rule: UInt64?) {
-            if let rule, watches[rule]?.risk.growsWithCalls == true {
+            if let rule, watches[rule]?.risk.watched(under: table.semantics).growsWithCalls == true {
                 keys.append(Touched(account: account, rule: rule))
             }
         }
@@ -87,7 +87,7 @@ package struct RiskWatches: Sendable {
         let books: Books = table.books
         watches = watches.filter { $0.value.until > books.now.clock.steady }
         for key in keys {
-            guard let risk = watches[key.rule]?.risk,
+            guard let risk = watches[key.rule]?.risk.watched(under: table.semantics),
                 let name = books.store.keys.name(of: key.account, at: books.now.clock)
             else { continue }
             let lost: [RuleLoss.Kind] =

@@ -31,6 +31,8 @@ package struct RuleRisk: Sendable {
         for plan in before.plans where next?.index(of: PlanID(name: plan.name)) == nil {
             lostPlans[PlanID(name: plan.name)] = plan.name
             kinds += [.plan(plan.name), .nextPlan(plan.name)]
+            // A call that has a plan by its address, or only counts in a trial, gets no error.
+            if next != nil, plan.addresses.isEmpty, before.tries == nil { kinds.append(.namedPlan(plan.name)) }
         }
         if let next {
             lostPeriods = old.periods.filter { !next.counters.contains($0.counter) }
@@ -43,7 +45,22 @@ package struct RuleRisk: Sendable {
     }
 
     /// Whether a call can give a key something to lose.
-    var growsWithCalls: Bool { kinds.contains { if case .usage = $0 { true } else { false } } }
+    var growsWithCalls: Bool {
+        kinds.contains { kind in
+            switch kind {
+            case .usage, .namedPlan: true
+            default: false
+            }
+        }
+    }
+
+    /// The risk as the log watches it. All replicas must agree on that, also those of the release before.
+    func watched(under semantics: Semantics) -> RuleRisk {
+        guard semantics.ignoresNamedPlans else { return self }
+        var risk: RuleRisk = self
+        risk.kinds.removeAll { if case .namedPlan = $0 { true } else { false } }
+        return risk
+    }
 
     /// How long after its end the changed rule keeps a window; nil if it has no such period.
     private func keptSpan(of period: Period, ofVisitor isVisitor: Bool) -> Int64? {
@@ -68,17 +85,19 @@ package struct RuleRisk: Sendable {
         return terms == KeyTerms() ? lost : lost + [.terms]
     }
 
-    /// What a key would lose of its rows in the export.
+    /// What a key would lose of its rows in the export, and whether its calls would lose their plan.
     func lostUsage(of id: BucketID, named name: AccountName, in books: borrowing Books) -> [RuleLoss.Kind] {
         let isVisitor: Bool = VisitorKey(name.key) != nil
-        guard before.billsVisitors || !isVisitor else { return [] }
+        let isBilled: Bool = before.billsVisitors || !isVisitor
+        guard isBilled || lostPlans[name.plan] != nil else { return [] }
         let (account, now): (Account, Moment) = (books.load(id, rule: name.rule), books.now)
         return kinds.filter { kind in
             switch kind {
-            case .usage(let period): return account.oldestRow(per: period, at: now) != nil
+            case .usage(let period): return isBilled && account.oldestRow(per: period, at: now) != nil
             case .olderUsage(let period):
-                guard let end = account.oldestRow(per: period, at: now) else { return false }
+                guard isBilled, let end = account.oldestRow(per: period, at: now) else { return false }
                 return now.clock.retentionTime - end >= keptSpan(of: period, ofVisitor: isVisitor) ?? 0
+            case .namedPlan(let plan): return lostPlans[name.plan] == plan && account.hasOpenUsage(at: now)
             case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal, .names, .scheme: return false
             }
         }
@@ -99,6 +118,10 @@ extension Rule {
 }
 
 extension Account {
+    fileprivate func hasOpenUsage(at now: Moment) -> Bool {
+        counters(requesting: name?.plan ?? .none, at: now.time).contains { window($0, at: now).counter.used > 0 }
+    }
+
     /// The end of the oldest window with usage or a grant that an export of this period has; nil if it has none.
     fileprivate func oldestRow(per period: Period, at now: Moment) -> Int64? {
         let terms: CounterTerms? = counters(requesting: name?.plan ?? .none, at: now.time).first {

@@ -98,9 +98,9 @@ struct CallStep {
         of requests: [AccountRequest], keys: CallKeys, reserves: Bool, _ result: Result, _ accounts: inout [Account],
         _ books: inout Books
     ) {
-        guard books.rules.hasNotices else { return }
         let isCutOff: Bool =
             result.decision.result.isDecision && result.decision.result != .admitted && !result.decision.isHopeless
+        guard books.rules.hasNotices || isCutOff else { return }
         let spent: ShortList<Amount> = keys.mapKeys { own in
             own.lazy.filter { !reserves && !result.decision.rulings[$0].windows.isEmpty }
                 .reduce(Amount.zero) { $0 + result.outcome.permits[$1].counted }

@@ -37,24 +37,25 @@ struct ChangeStep {
 
     /// Makes all changes, which must have no ``refusal(_:)``. The records are for the history.
     func apply(_ books: inout Books, _ calls: inout CallMemory) -> (answer: KeyAnswer, records: [KeyChanges.Record]) {
-        let changed: [(item: KeyRequest.Item, id: BucketID)] = zip(request.items, accounts).filter {
-            $0.0.action != .show
-        }
+        let changed: [CompletedChanges.Change] = changes(books).filter { $0.item.action != .show }
         // A window that is about to end keeps the bill that it has now.
         var ending: Set<BucketID> = []
-        for (item, id) in changed where item.action == .newWindow && ending.insert(id).inserted {
-            books.update(id, rule: rule) { Bookkeeper(at: $1).update(&$0, as: Customer(key: KeyBytes(item.key))) }
+        for change in changed where change.item.action == .newWindow && ending.insert(change.account).inserted {
+            let customer = Customer(key: KeyBytes(change.item.key))
+            books.update(change.account, rule: rule) { Bookkeeper(at: $1).update(&$0, as: customer) }
         }
         let wasBlocked: Bool = request.items[0].action == .reset && books.load(accounts[0], rule: rule).block != nil
         var records: [KeyChanges.Record] = []
-        for (item, id) in changed {
-            if item.action == .newWindow { ending.remove(id) }
-            records += apply(item, to: id, updatesBills: item.action != .erase && !ending.contains(id), &books)
+        for change in changed {
+            if change.item.action == .newWindow { ending.remove(change.account) }
+            let keepsBills: Bool =
+                change.item.action == .erase || change.isUnfinished || ending.contains(change.account)
+            records += apply(change.item, to: change.account, updatesBills: !keepsBills, &books)
         }
         if policy.journal != nil, !books.now.semantics.lacksReaders {
-            addLinesOfTerms(wasBlocked: wasBlocked, &books)
+            addLinesOfTerms(of: changed, wasBlocked: wasBlocked, &books)
         }
-        for (_, id) in changed where policy.bookkeeping.hasNotices { books.notify(id) }
+        for change in changed where policy.bookkeeping.hasNotices { books.notify(change.account) }
         let returned: Int64 = if case .refund(let tokens)? = records.first?.item.action { tokens } else { 0 }
         if let call = CallID(of: request) {
             calls.remember(
@@ -64,14 +65,19 @@ struct ChangeStep {
         return (answer(returning: returned, isReplayed: false), records)
     }
 
-    /// Writes one line for each key whose plan or terms the request has named.
-    private func addLinesOfTerms(wasBlocked: Bool, _ books: inout Books) {
-        let places: [BucketID: [Int]] = Dictionary(grouping: accounts.indices) { accounts[$0] }
-        for (i, id) in accounts.enumerated() where places[id]![0] == i {
+    private func changes(_ books: Books) -> [CompletedChanges.Change] {
+        CompletedChanges(of: request, accounts: accounts, under: policy, at: books.now) { books.load($0, rule: rule) }
+            .all
+    }
+
+    /// Writes one line for each key whose plan or terms the changes name.
+    private func addLinesOfTerms(of changes: [CompletedChanges.Change], wasBlocked: Bool, _ books: inout Books) {
+        let places: [BucketID: [Int]] = Dictionary(grouping: changes.indices) { changes[$0].account }
+        for (i, id) in changes.map(\.account).enumerated() where places[id]![0] == i {
             var line = JournalLine(.terms, at: books.now.time, rule: request.rule)
-            (line.key, line.note, line.by) = (request.items[i].key, request.note, author)
+            (line.key, line.note, line.by) = (changes[i].item.key, request.note, author)
             line.terms = JournalLine.Terms(
-                namedBy: places[id]!.map { request.items[$0].action }, of: books.load(id, rule: rule),
+                namedBy: places[id]!.map { changes[$0].item.action }, of: books.load(id, rule: rule),
                 wasBlocked: wasBlocked)
             if line.terms != nil { books.journal.add(line, of: id) }
         }
@@ -81,8 +87,13 @@ struct ChangeStep {
         if policy.journal != nil, books.journal.room == .none, !request.isReadOnly {
             return .unavailable(Shortage.journal.text)
         }
-        let check = KeyChangeCheck(of: request, under: policy, zones: books.store.details.zones, at: books.now)
-        if let reason = check.refusal(loading: { books.load(accounts[$0], rule: rule) }) { return .refused(reason) }
+        let changes: [CompletedChanges.Change] = changes(books)
+        var whole: KeyRequest = request
+        whole.items = changes.map(\.item)
+        let check = KeyChangeCheck(of: whole, under: policy, zones: books.store.details.zones, at: books.now)
+        if let reason = check.refusal(loading: { books.load(changes[$0].account, rule: rule) }) {
+            return .refused(reason)
+        }
         guard case .refund = request.items[0].action,
             !KeyChanges(at: books.now).knowsWhatIsSpent(by: books.load(accounts[0], rule: rule))
         else { return nil }
@@ -134,7 +145,8 @@ extension KeyRequest.Action {
     fileprivate var isLikeGrant: Bool {
         switch self {
         case .grant, .credit, .refund, .newWindow, .replay: true
-        case .show, .reset, .block, .plan, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .used, .until,
+        case .show, .reset, .block, .plan, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .used, .paid,
+            .until,
             .thenNewWindow, .thenSameWindow, .cap, .erase:
             false
         }
@@ -146,7 +158,7 @@ extension KeyRequest.Action {
         case .refund: .refund
         case .erase: .erase
         case .replay: .replay
-        case .show, .reset, .block, .plan, .grant, .startDay, .startMonth, .timeZone, .quotas, .used, .until,
+        case .show, .reset, .block, .plan, .grant, .startDay, .startMonth, .timeZone, .quotas, .used, .paid, .until,
             .thenNewWindow, .thenSameWindow, .cap, .newWindow:
             .set
         }

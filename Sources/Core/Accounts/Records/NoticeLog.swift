@@ -104,6 +104,9 @@ struct NoticeLog: Sendable {
 
     // MARK: Snapshots
 
+    /// The last byte of a cap's notice. Any other has 1 if it is a refusal, and otherwise 0.
+    private static let kindOfCap: UInt8 = 2
+
     func encode(into writer: inout ByteWriter) {
         for number in [count, lastDropped, lastRestored] { writer.write(number) }
         writer.write(each: kept) { writer, entry in
@@ -114,8 +117,8 @@ struct NoticeLog: Sendable {
             for number in [entry.notice.end, Int64(entry.notice.percent), entry.notice.at] {
                 writer.write(varying: number)
             }
-            if let credits = entry.notice.credits { writer.write(varying: credits) }
-            writer.write(entry.notice.isRefusal)
+            if let level = entry.notice.credits ?? entry.notice.cap { writer.write(varying: level) }
+            writer.write(entry.notice.cap != nil ? NoticeLog.kindOfCap : entry.notice.isRefusal ? 1 : 0)
         }
     }
 
@@ -128,8 +131,13 @@ struct NoticeLog: Sendable {
                 rule: reader.readString(limit: Rule.maximumNameLength),
                 key: Array(reader.readCounted(limit: Rule.maximumKeyBytes)), period: reader.readPlainPeriod(),
                 end: reader.readVarying(), percent: Int(reader.readVarying(upTo: highest)), at: reader.readVarying())
-            if notice.percent == 0 { notice.credits = try reader.readVarying() }
-            if !semantics.lacksLedger { notice.isRefusal = try reader.readBool() }
+            let level: Int64? = notice.percent == 0 ? try reader.readVarying() : nil
+            let kind: UInt8 = semantics.lacksLedger ? 0 : try reader.read()
+            guard kind <= 1 || kind == NoticeLog.kindOfCap && level != nil && !semantics.lacksAudit else {
+                throw DecodingFailure("an unknown kind \(kind) of a notice")
+            }
+            if kind == NoticeLog.kindOfCap { notice.cap = level } else { notice.credits = level }
+            notice.isRefusal = kind > 0
             append(notice, as: number)
         }
     }

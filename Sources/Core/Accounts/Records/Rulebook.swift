@@ -57,7 +57,8 @@ struct Rulebook: Sendable {
     private mutating func add(_ rule: Rule, at now: Moment) -> UInt64? {
         guard case let hash = now.hash(ofRule: rule.name), policies[hash] == nil else { return nil }
         let policy = AccountPolicy(
-            rule, keepsLong: !now.semantics.keepsFewWindows, countsAllPlans: !now.semantics.skipsPlansWithoutQuotas)
+            rule, keepsLong: !now.semantics.keepsFewWindows, countsAllPlans: !now.semantics.skipsPlansWithoutQuotas,
+            reportsCaps: !now.semantics.ignoresReachedCaps)
         policies.insert(policy, as: hash)
         for override in rule.overrides {
             let id: BucketID = now.account(of: override, rule: hash)

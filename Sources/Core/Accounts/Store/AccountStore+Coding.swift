@@ -118,6 +118,7 @@ extension AccountStore {
             writer.write(told.isFixed)
             writer.write(varying: told.limit)
             writer.write(told.wasRefused)
+            if !now.semantics.lacksAudit { writer.write(varying: told.cap.map { $0 + 1 } ?? 0) }
         }
         writer.write(each: awaitingNotices.sorted()) { $0.write($1) }
         writer.write(erasures, where: isRecent) { $0.write($1) }
@@ -137,9 +138,9 @@ extension AccountStore {
             let (end, isFixed): (Int64, Bool) = try (reader.readTime(), reader.readBool())
             let (limit, wasRefused): (Int64, Bool) =
                 semantics.lacksLedger ? (0, false) : try (reader.readVarying(), reader.readBool())
-            told.set(
-                counter,
-                to: Tally.Told(percent: percent, limit: limit, end: end, isFixed: isFixed, wasRefused: wasRefused))
+            var entry = Tally.Told(percent: percent, limit: limit, end: end, isFixed: isFixed, wasRefused: wasRefused)
+            if !semantics.lacksAudit, case let cap = try reader.readVarying(), cap > 0 { entry.cap = cap - 1 }
+            told.set(counter, to: entry)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 16)) { awaitingNotices.insert(try reader.readBucketID()) }
         for _ in 0..<(try reader.readCount(bytesEach: 24, for: &erasures)) {

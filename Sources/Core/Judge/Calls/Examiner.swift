@@ -129,8 +129,12 @@ package struct Examiner {
         let planEnd: Int64 = account.planEnd?.end.until ?? .max
         let blockEnd: Int64 = ruling.answer.blockedUntil > 0 ? ruling.answer.blockedUntil : .max
         ruling.hasPlanEnd = planEnd != .max
-        // Only the log begins the window that comes with the next plan.
-        if planEnd <= now.time, account.planEnd?.end.beginsWindow == true { ruling.needsLog = true }
+        // Only the log begins the window that comes with the next plan, and ends the key's own quotas.
+        if planEnd <= now.time,
+            account.planEnd?.end.beginsWindow == true || account.terms?.terms.quotas.isEmpty == false
+        {
+            ruling.needsLog = true
+        }
         ruling.answer.life = Examiner.life(
             until: min(quotas.end, planEnd > now.time ? planEnd : .max, blockEnd), at: now.time)
         ruling.returnsUntil = quotas.returnsUntil

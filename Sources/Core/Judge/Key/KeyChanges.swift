@@ -48,14 +48,19 @@ package struct KeyChanges {
             }
         case .credit, .setCredits, .startDay, .startMonth, .timeZone, .quotas, .cap:
             changeTerms(of: &account, by: item.action, under: policy)
-        case .used(let tokens, let period):
-            let named: UInt64? = period.flatMap(policy.period)?.counter
-            for (terms, period) in counters.withWindows where named == nil ? terms.hasWindows : period.counter == named
-            {
+        case .used(let tokens, let named):
+            for (terms, period) in windows(per: named, among: counters, policy) {
                 if let replaced = setUsage(of: &account, as: customer, in: terms, per: period, to: tokens) {
                     forgotten.append(replaced)
                 }
             }
+        case .paid(let tokens, let payer, let named):
+            for (terms, period) in windows(per: named, among: counters, policy) {
+                PayerChange(payer: payer, tokens: tokens, now: now).apply(
+                    toWindowOf: terms, per: period, of: customer, under: policy, in: &account)
+            }
+            // It is a part of the usage before it, which the history has.
+            return []
         case .newWindow: beginWindows(counters, of: customer, in: &account)
         case .refund(let tokens):
             done.action = .refund(refund(tokens, to: &account, as: customer, counters))
@@ -109,6 +114,7 @@ package struct KeyChanges {
     package func endPlan(of account: inout Account, by end: PlanEnd) {
         precondition(end.until <= now.time, "a plan would end before its time")
         let customer = Customer(key: account.name?.key)
+        if !EndedPlan(of: account, by: end, now.semantics).ownQuotas.isEmpty { setQuotas([], of: &account) }
         setPlan(end.then, of: &account, key: customer.key?.array ?? [])
         if end.beginsWindow {
             let counters = account.counters(requesting: account.name?.plan ?? .none, at: now.time)
@@ -117,10 +123,15 @@ package struct KeyChanges {
         bookkeeper.update(&account, as: customer)
     }
 
-    /// Gives a key its plan and its window back, because the clock was set back before their planned end.
-    package func undo(_ end: PlannedEnd, of plan: StoredPlan?, in account: inout Account) {
-        (account.plan, account.planEnd) = (plan, end)
-        KeyRate.follow(plan?.plan ?? account.name?.plan ?? .none, &account, at: now)
+    /// Gives a key its plan, its own quotas and its window back, because the clock was set back before their end.
+    package func undo(_ end: PlannedEnd, of plan: EndedPlan, in account: inout Account) {
+        account.plan = plan.stored.map { StoredPlan(plan: $0, rule: end.rule) }
+        account.planEnd = end
+        // An operator may have given it other ones since.
+        if !plan.ownQuotas.isEmpty, account.terms?.terms.quotas.isEmpty ?? true {
+            setQuotas(plan.ownQuotas, of: &account)
+        }
+        KeyRate.follow(plan.stored ?? account.name?.plan ?? .none, &account, at: now)
         for (terms, period) in account.counters(requesting: account.name?.plan ?? .none, at: now.time).withWindows
         where end.end.beginsWindow {
             bookkeeper.undoWindow(begunAt: end.end.until, terms, per: period, in: &account)
@@ -147,6 +158,17 @@ package struct KeyChanges {
         }
         if !now.semantics.billsWholeWindows { own.owed = owed(by: account, after: action) }
         if case .timeZone(let zone) = action { account.zone = zone }
+        store(own, in: &account)
+    }
+
+    /// The key's rule may have been deleted.
+    private func setQuotas(_ quotas: [Quota], of account: inout Account) {
+        var own: StoredTerms = account.terms ?? StoredTerms(rule: account.setting.rule)
+        own.terms.quotas = quotas
+        store(own, in: &account)
+    }
+
+    private func store(_ own: StoredTerms, in account: inout Account) {
         account.terms = own.hasHadCredits || own.terms != KeyTerms() ? own : nil
     }
 
@@ -164,6 +186,14 @@ package struct KeyChanges {
     }
 
     // MARK: Usage
+
+    /// The counter of the period that a change names; without one, that of the key's only quota with windows.
+    private func windows(per named: Period?, among counters: ShortList<CounterTerms>, _ policy: AccountPolicy)
+        -> [(terms: CounterTerms, period: Period)]
+    {
+        let counter: UInt64? = named.flatMap(policy.period)?.counter
+        return counters.withWindows.filter { counter == nil ? $0.terms.hasWindows : $0.period.counter == counter }
+    }
 
     private func beginWindows(_ counters: ShortList<CounterTerms>, of customer: Customer, in account: inout Account) {
         for (terms, period) in counters.withWindows {
@@ -358,8 +388,8 @@ extension KeyTerms {
             }
             precondition(known.count == own.count, "the check has let a quota pass whose period the rule lacks")
             quotas = known.filter { seen.insert($0.period).inserted }
-        case .show, .reset, .block, .plan, .grant, .used, .until, .thenNewWindow, .thenSameWindow, .newWindow, .refund,
-            .erase, .replay:
+        case .show, .reset, .block, .plan, .grant, .used, .paid, .until, .thenNewWindow, .thenSameWindow, .newWindow,
+            .refund, .erase, .replay:
             break
         }
     }

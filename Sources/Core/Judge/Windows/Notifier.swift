@@ -1,6 +1,7 @@
 import MillraceLimiterCore
 
-/// Gives a key a notice when it reaches a share of a quota, or a balance of credits (docs/internals/log.md, "Notices").
+/// Gives a key a notice when it reaches a share of a quota, a balance of credits, or its cap (docs/internals/log.md,
+/// "Notices").
 ///
 /// The notices go into the account's effects. Call ``Account/noteHolds(at:credits:_:)`` first.
 package struct Notifier {
@@ -65,7 +66,7 @@ package struct Notifier {
     }
 
     /// Gives the notices for a refusal: the last share up to 100 %, and the last level of credits. The lower shares and
-    /// all levels still come, since the key may have much left for cheaper calls.
+    /// all levels still come, since the key may have much left for cheaper calls. A cap has a notice of its own.
     package static func notify(_ account: inout Account, of ruling: borrowing Ruling, cost: Int64, at now: Moment) {
         if !ruling.neverPasses { Notifier(for: account)?.notify(&account, of: ruling, cost: cost, at: now) }
     }
@@ -92,13 +93,28 @@ package struct Notifier {
                 .notice(notice(last, per: period, end: window.counter.end, isRefusal: true, at: now)))
             Notifier.note(told, wasRefused: true, of: window, in: &account, at: now)
         }
-        guard let payer = refusing.first(where: \.window.terms.takesCredits), var own = account.terms,
-            own.hasHadCredits, !own.wasRefused,
-            let last = now.semantics.missesCreditNotices ? armedLevels(of: own).last : settings.notifyAtCredits.last
-        else { return }
-        var notice: Notice = notice(0, per: payer.period, end: payer.window.counter.end, isRefusal: true, at: now)
-        (notice.credits, own.wasRefused) = (last, true)
-        account.terms = own
+        for (window, period, _) in refusing {
+            if window.terms.takesCredits { tellOfMissingCredits(in: window, per: period, in: &account, at: now) }
+            if !now.semantics.ignoresReachedCaps { tellOfCap(of: window, per: period, in: &account, at: now) }
+        }
+    }
+
+    // MARK: Caps
+
+    /// A window has one notice of its cap, and another if a higher cap is reached.
+    private func tellOfCap(of window: Window, per period: Period, in account: inout Account, at now: Moment) {
+        // A window that no call has opened has another end at each refusal.
+        guard let cap = window.terms.overage, window.isOpen || window.terms.isFixed else { return }
+        var told: Tally.Told =
+            Notifier.told(window, in: account)
+            ?? Tally.Told(
+                percent: 0, limit: window.limit ?? 0, end: window.counter.end, isFixed: window.terms.isFixed,
+                wasRefused: false)
+        guard told.cap.map({ cap > $0 }) ?? true else { return }
+        told.cap = cap
+        account[counter: window.terms.id].told = told
+        var notice: Notice = notice(0, per: period, end: window.counter.end, isRefusal: true, at: now)
+        notice.cap = cap
         account.effects.append(.notice(notice))
     }
 
@@ -109,14 +125,19 @@ package struct Notifier {
     private func share(
         toldOf window: Window, limit: Int64, before new: Int64, in account: inout Account, at now: Moment
     ) -> Int {
-        guard let told = account[counter: window.terms.id].told, told.end == window.counter.end else { return 0 }
+        guard let told = Notifier.told(window, in: account) else { return 0 }
         guard limit > account[counter: window.terms.id].toldLimit else { return told.percent }
         let spent: Int64 = Unsettled(in: window, of: account, at: now).spent(of: window.counted)
         return Notifier.arm(window, above: spent - new, in: &account, at: now) ?? told.percent
     }
 
     private func wasRefused(_ window: Window, in account: Account) -> Bool {
-        account[counter: window.terms.id].told.map { $0.end == window.counter.end && $0.wasRefused } ?? false
+        Notifier.told(window, in: account)?.wasRefused ?? false
+    }
+
+    /// Nil unless this very window has had a notice.
+    private static func told(_ window: Window, in account: Account) -> Tally.Told? {
+        account[counter: window.terms.id].told.flatMap { $0.end == window.counter.end ? $0 : nil }
     }
 
     /// Lets a window have the notices again whose shares lie above this usage, and that of a refusal.
@@ -124,9 +145,7 @@ package struct Notifier {
     /// Returns the highest share that still needs no notice; nil if nothing has changed.
     @discardableResult
     static func arm(_ window: Window, above used: Int64, in account: inout Account, at now: Moment) -> Int? {
-        guard !now.semantics.notifiesOnlyOnce, let told = account[counter: window.terms.id].told,
-            told.end == window.counter.end
-        else { return nil }
+        guard !now.semantics.notifiesOnlyOnce, let told = told(window, in: account) else { return nil }
         let reached = Int(clamping: Int128(max(0, used)) * 100 / Int128(max(1, window.limit ?? told.limit)))
         let percent: Int = min(told.percent, reached)
         note(percent, wasRefused: false, of: window, in: &account, at: now)
@@ -146,9 +165,11 @@ package struct Notifier {
     private static func note(
         _ percent: Int, wasRefused: Bool, of window: Window, in account: inout Account, at now: Moment
     ) {
-        account[counter: window.terms.id].told = Tally.Told(
+        var new = Tally.Told(
             percent: percent, limit: now.semantics.notifiesOnlyOnce ? 0 : window.limit ?? 0, end: window.counter.end,
             isFixed: window.terms.isFixed, wasRefused: wasRefused)
+        new.cap = told(window, in: account)?.cap
+        account[counter: window.terms.id].told = new
     }
 
     /// A notice about the window of this period that ends at `end`.
@@ -162,6 +183,19 @@ package struct Notifier {
     }
 
     // MARK: Credits
+
+    private func tellOfMissingCredits(in window: Window, per period: Period, in account: inout Account, at now: Moment)
+    {
+        let levels: [Int64] = policy.bookkeeping.notifyAtCredits
+        guard var own = account.terms, own.hasHadCredits, !own.wasRefused,
+            let last = now.semantics.missesCreditNotices ? armedLevels(of: own).last : levels.last
+        else { return }
+        var notice: Notice = notice(0, per: period, end: window.counter.end, isRefusal: true, at: now)
+        notice.credits = last
+        own.wasRefused = true
+        account.terms = own
+        account.effects.append(.notice(notice))
+    }
 
     /// The balances that a key has not had a notice for, from the highest.
     private func armedLevels(of own: StoredTerms) -> ArraySlice<Int64> {

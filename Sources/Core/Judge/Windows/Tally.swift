@@ -19,6 +19,8 @@ package struct Tally: Sendable {
         package let isFixed: Bool
         /// Whether it has had its notice of a refusal.
         package let wasRefused: Bool
+        /// The highest cap that it has had a notice for.
+        package var cap: Int64?
 
         package init(percent: Int, limit: Int64, end: Int64, isFixed: Bool, wasRefused: Bool) {
             (self.percent, self.limit, self.end) = (percent, limit, end)

@@ -45,12 +45,17 @@ package final class AccountView: @unchecked Sendable {
     /// Notes that the answer refuses the requests after so many tokens. No other thread may have the view yet.
     package func noteRefusal(of cost: Int64, after admitted: Int64) {
         if answer.counted > admitted { mostOfRate = admitted }
-        if tier?.hasNotices == true { hasRefusedByQuota = remaining(after: admitted) < cost }
+        if mayNotifyOfRefusal { hasRefusedByQuota = remaining(after: admitted) < cost }
     }
 
     /// Whether a holder may refuse a request by its quotas alone. The log must hear of a first refusal, for its notice.
     func refusesByQuota(_ cost: Int64, after spent: Int64) -> Bool {
-        (hasRefusedByQuota || tier?.hasNotices != true) && remaining(after: spent) < cost
+        (hasRefusedByQuota || !mayNotifyOfRefusal) && remaining(after: spent) < cost
+    }
+
+    /// A cap has its notice under any rule. Embedded clients know of overage only from the answer.
+    private var mayNotifyOfRefusal: Bool {
+        tier?.hasNotices == true || answer.particulars?.contains { $0.overage?.isUnlimited == false } == true
     }
 
     /// Whether any window counts its requests. Under a plan without quotas, the answer shows none of them.

@@ -28,7 +28,9 @@ public struct KeyQuery: Hashable, Sendable {
 
     /// Which window of each quota is wanted for a bill.
     public enum Window: Hashable, Sendable {
-        case current, previous
+        case current
+        /// All windows with any usage that have ended in the last period.
+        case previous
         /// All kept windows with any usage that end after this time, in nanoseconds since 1970. Open ones count, too.
         case since(Int64)
     }

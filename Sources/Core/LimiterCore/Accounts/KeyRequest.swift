@@ -9,7 +9,8 @@ public struct KeyRequest: Hashable, Sendable {
         case reset
         /// Blocks the key for so many nanoseconds from now; nil ends its block.
         case block(Int64?)
-        /// Stores the plan with this name; nil removes the stored plan. Either cancels a planned end.
+        /// Stores the plan with this name; nil removes the stored plan. Either cancels a planned end. If the key leaves
+        /// a stored plan, its own quotas end, unless the request names some. If it leaves a trial, a new window begins.
         case plan(String?)
         /// Adds tokens to the current window of each of the key's quotas.
         case grant(Int64)
@@ -28,6 +29,8 @@ public struct KeyRequest: Hashable, Sendable {
         case cap(Int64?)
         /// Sets the usage of the current window of a period; with nil, of the key's only quota.
         case used(Int64, per: Period?)
+        /// Says how much of the `used` before it was paid by credits, or is overage. The key's balance stays.
+        case paid(Int64, by: Payer, per: Period?)
         /// Lets the key's plan end by itself; nil cancels that. From then on, the plan `then` is stored, or none.
         /// A new window begins then, unless the plan ends with its window.
         case until(PlanEnd.Time?, then: String?)
@@ -44,6 +47,16 @@ public struct KeyRequest: Hashable, Sendable {
         indirect case replay(LostLine)
 
         package var isReplay: Bool { if case .replay = self { true } else { false } }
+
+        package var namesPayer: Bool { if case .paid = self { true } else { false } }
+
+        /// Whether it has a say in which windows the key has.
+        package var choosesWindows: Bool {
+            switch self {
+            case .startDay, .startMonth, .timeZone, .quotas, .newWindow: true
+            default: false
+            }
+        }
 
         /// Whether it fills the key's bucket.
         package var resetsRate: Bool { self == .reset || self == .erase }
@@ -134,7 +147,7 @@ public struct KeyRequest: Hashable, Sendable {
                 case .until(_, let name): 14 + (name?.utf8.count ?? 0)
                 case .timeZone(let zone?) where zones.insert(zone.name).inserted: 80 + 8 * zone.changes.count
                 case .quotas(let quotas): 18 * quotas.count
-                case .used: 10
+                case .used, .paid: 10
                 case .replay(let line): line.byteCount
                 default: 0
                 }
@@ -227,6 +240,24 @@ public struct KeyRequest: Hashable, Sendable {
                 return "no rule has such a period: name one of the rule's"
             default: continue
             }
+        }
+        return faultOfPayers
+    }
+
+    /// Credits and overage are parts of a usage that the request has set before.
+    private var faultOfPayers: String? {
+        guard items.contains(where: \.action.namesPayer) else { return nil }
+        var unpaid: [[UInt8]: [Period?: Int64]] = [:]
+        for item in items {
+            if case .used(let tokens, let period) = item.action { unpaid[item.key, default: [:]][period] = tokens }
+            guard case .paid(let tokens, let payer, let period) = item.action else { continue }
+            guard let rest = unpaid[item.key]?[period] else {
+                return "'\(payer.column)' is a part of 'used': write both in the same form, with the same periods"
+            }
+            guard (0...rest).contains(tokens) else {
+                return "'fromCredits' and 'overage' are parts of 'used': together they must be from 0 to that"
+            }
+            unpaid[item.key]?[period] = rest - tokens
         }
         return nil
     }

@@ -1,4 +1,4 @@
-/// What one key has of its own, under any plan.
+/// What one key has of its own. Its ``quotas`` end with its stored plan, and the rest holds under any plan.
 public struct KeyTerms: Hashable, Sendable {
     /// The day on which its months begin.
     public var startDay: Int?

@@ -1,6 +1,6 @@
 import MillraceBasics
 
-/// Says that a key has reached a share of a quota, or a balance of credits. Times are nanoseconds since 1970.
+/// Says that a key has reached a share of a quota, a balance of credits, or its cap. Times are nanoseconds since 1970.
 public struct Notice: Hashable, Sendable {
     /// A place between two notices. All nodes of a cluster understand it.
     public struct Cursor: Hashable, Sendable, LosslessStringConvertible {
@@ -32,10 +32,12 @@ public struct Notice: Hashable, Sendable {
     public var period: Period
     /// The end of the window.
     public var end: Int64
-    /// One of the rule's ``Bookkeeping/notifyAt``; 0 if it is about credits.
+    /// One of the rule's ``Bookkeeping/notifyAt``; 0 if it is about credits or a cap.
     public var percent: Int
     /// One of the rule's ``Bookkeeping/notifyAtCredits``. The period is then that of the quota which takes credits.
     public var credits: Int64?
+    /// The ``Overage/allowed`` overage, if a call was refused for lack of more.
+    public var cap: Int64?
     /// Whether a quota has refused a call. The key need not have reached the share or the balance then.
     public var isRefusal: Bool = false
     public var at: Int64

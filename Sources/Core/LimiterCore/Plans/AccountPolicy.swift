@@ -46,6 +46,8 @@ package final class AccountPolicy: Sendable {
     package let ofVisitors: AccountPolicy?
     /// Whether its windows also count the requests under plans without quotas.
     package let countsAllPlans: Bool
+    /// Whether a quota's refusal may cause a notice.
+    package let notifiesOfRefusals: Bool
     /// Whether any key can have a rate.
     package let hasRates: Bool
     /// Whether calls over the rate wait for a turn without asking for that.
@@ -60,15 +62,19 @@ package final class AccountPolicy: Sendable {
     package static let prefixOfDomains: String = "envoy."
 
     /// Unless it `keepsLong`, all keys have the spans of visitors. So do those of Envoy's domains.
-    package init(_ rule: Rule, keepsLong: Bool = true, countsAllPlans: Bool = true) {
+    ///
+    /// If it `reportsCaps`, a plan with `overage: 0` has no overage, and so no cap that a key could reach.
+    package init(_ rule: Rule, keepsLong: Bool = true, countsAllPlans: Bool = true, reportsCaps: Bool = true) {
         self.countsAllPlans = countsAllPlans
+        func allowed(_ overage: Int64?) -> Int64? { reportsCaps && overage == 0 ? nil : overage }
         let own = Tier(
-            id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas, overage: rule.overage, of: rule)
+            id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas, overage: allowed(rule.overage),
+            of: rule)
         let others: [Tier] = rule.plans.map { plan in
             Tier(
                 id: PlanID(name: plan.name), name: plan.name, limit: plan.isUnlimited ? nil : plan.limit ?? own.limit,
                 quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas,
-                overage: plan.overage ?? (plan.quotas == nil && !plan.isUnlimited ? own.overage : nil),
+                overage: allowed(plan.overage ?? (plan.quotas == nil && !plan.isUnlimited ? own.overage : nil)),
                 isUnlimited: plan.isUnlimited, of: rule)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
@@ -88,6 +94,7 @@ package final class AccountPolicy: Sendable {
         (staysWithOwners, reserveForCritical) = (rule.countedBy == .owners, rule.reserveForCritical)
         (delaysCalls, journal) = (rule.onLimit != .reject, rule.journalPeriod?.counter)
         isMeter = rule.isMeter
+        notifiesOfRefusals = rule.bookkeeping.hasNotices || reportsCaps && tiers.contains { $0.overage != nil }
         hasSlowRates =
             !rule.lends
             && (tiers.compactMap(\.limit) + rule.overrides.map(\.limit)).contains { BucketTerms($0).hasRareTokens }

@@ -39,11 +39,13 @@ extension Rule {
     /// Whether its calls are billed exactly: nothing is lent, and automatic ids count. Any other rule is a guard
     /// (design, "Meters and guards").
     public var isMeter: Bool {
-        guard !lends else { return false }
-        guard bookkeeping.journal == nil else { return true }
-        return !name.hasPrefix(AccountPolicy.prefixOfDomains)
-            && (blockFor != nil || periods.contains { $0.length > 60_000_000_000 })
+        !lends && (bookkeeping.journal != nil || hasLimitsOfMeter && !name.hasPrefix(AccountPolicy.prefixOfDomains))
     }
+
+    /// Whether only its name, which is like those of Envoy's domains, keeps it from being a meter.
+    package var isGuardByName: Bool { !lends && hasLimitsOfMeter && !isMeter }
+
+    private var hasLimitsOfMeter: Bool { blockFor != nil || periods.contains { $0.length > 60_000_000_000 } }
 
     /// The same rule with another value of ``lends``.
     public func lending(_ lends: Bool = true) throws(RuleError) -> Rule { try changed { $0.lends = lends } }

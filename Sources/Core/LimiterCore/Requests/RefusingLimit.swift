@@ -27,6 +27,11 @@ extension Decision {
         }
     }
 
+    /// Whether the key was refused for lack of overage: it has reached its cap, or the most that its plan allows.
+    public var isCapped: Bool {
+        if case .quota(let quota)? = refusedBy { quota.overage != nil } else { false }
+    }
+
     /// The place in ``AccountDetails/limits`` of the limit that a refusal describes.
     package var describedLimit: Int? {
         guard !isAllowed, let account else { return nil }

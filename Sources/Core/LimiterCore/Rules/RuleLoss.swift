@@ -9,6 +9,8 @@ public struct RuleLoss: Hashable, Sendable {
         case plan(String)
         /// The plan follows the planned end of keys.
         case nextPlan(String)
+        /// Keys' last calls have named the plan, in windows that are still open.
+        case namedPlan(String)
         /// Keys have a quota of their own for this period.
         case ownQuota(Period)
         /// Keys have a quota, a cap, a start day or a time zone of their own.
@@ -53,6 +55,7 @@ public struct RuleLoss: Hashable, Sendable {
         case .olderUsage(let period): "\(rule): older usage per \(period.name) of \(count) would be deleted"
         case .plan(let name): "\(rule): the plan '\(name)' is stored for \(count)"
         case .nextPlan(let name): "\(rule): the plan '\(name)' follows the planned end of \(count)"
+        case .namedPlan(let name): "\(rule): the calls of \(count) name the plan '\(name)', and would get errors"
         case .ownQuota(let period): "\(rule): the own quota per \(period.name) of \(count) would no longer count"
         case .terms: "\(rule): the own terms of \(count) would be lost"
         case .credits: "\(rule): the credits of \(count) would be lost"
@@ -69,7 +72,7 @@ extension RuleLoss.Kind {
     /// Whether it is found by reading a key's usage.
     package var isUsage: Bool {
         switch self {
-        case .usage, .olderUsage, .names, .scheme: true
+        case .usage, .olderUsage, .namedPlan, .names, .scheme: true
         case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal: false
         }
     }

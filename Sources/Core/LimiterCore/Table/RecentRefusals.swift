@@ -9,6 +9,8 @@ public struct PastRefusal: Hashable, Sendable {
         case room
         /// Its period has neither a zone nor a start; nil if the answer had no details.
         case quota(Period?)
+        /// The quota with this period, and the overage that may follow it.
+        case cap(Period)
     }
 
     /// By the clock of the process that has it.
@@ -33,7 +35,8 @@ public struct PastRefusal: Hashable, Sendable {
         case .room: cause = .room
         case .quota:
             let quota: LimitStanding? = if case .quota(let named)? = decision.refusedBy { named } else { nil }
-            cause = .quota(quota.map { quota in quota.unit.map { .calendar($0) } ?? .duration(quota.window) })
+            let period: Period? = quota.map { quota in quota.unit.map { .calendar($0) } ?? .duration(quota.window) }
+            cause = if let period, decision.isCapped { .cap(period) } else { .quota(period) }
         }
     }
 }

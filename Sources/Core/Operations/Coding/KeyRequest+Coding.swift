@@ -74,6 +74,12 @@ extension ByteWriter {
             write(UInt8(period == nil ? 10 : 11))
             write(varying: tokens)
             if let period { write(plain: period) }
+        case .paid(let tokens, let payer, let period):
+            write(UInt8(27))
+            write(varying: tokens)
+            write(payer.rawValue)
+            write(period != nil)
+            if let period { write(plain: period) }
         case .until(let time, let then):
             let (kind, number): (UInt8, Int64?) =
                 switch time {
@@ -223,6 +229,11 @@ extension ByteReader {
         case 24: return KeyRequest.Item(key: key, action: .cap(try readNumberOrNil().map { $0 - 1 }))
         case 25: return KeyRequest.Item(key: key, action: .replay(try LostLine(from: &self)))
         case 26: return KeyRequest.Item(key: key, action: .startMonth(try readNumberOrNil().map { Int($0) }))
+        case 27:
+            let tokens: Int64 = try readVarying()
+            guard let payer = Payer(rawValue: try read()) else { throw DecodingFailure("an unknown payer") }
+            let period: Period? = try readBool() ? try readPlainPeriod() : nil
+            return KeyRequest.Item(key: key, action: .paid(tokens, by: payer, per: period))
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }

@@ -48,6 +48,7 @@ extension LossList.Entry {
             case .olderUsage: "olderUsage"
             case .plan: "plan"
             case .nextPlan: "nextPlan"
+            case .namedPlan: "namedPlan"
             case .ownQuota: "ownQuota"
             case .terms: "terms"
             case .credits: "credits"

@@ -180,7 +180,9 @@ struct DecisionAnswer {
     private func writeRefusingLimit(_ decision: Decision, into body: inout TextBytes) {
         switch decision.refusedBy {
         case .rate: body.add(#","refusedBy":"rate""#)
-        case .quota(let quota): body.add(#","refusedBy":"quota","per":"#, quoted: quota.per)
+        case .quota(let quota):
+            body.add(#","refusedBy":"quota","per":"#, quoted: quota.per)
+            if decision.isCapped { body.add(#","capped":true"#) }
         case .block: body.add(#","refusedBy":"block""#)
         case nil: break
         }

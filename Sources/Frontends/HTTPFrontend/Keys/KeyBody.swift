@@ -102,8 +102,7 @@ enum KeyBody {
     /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
     private static let fields: [String] = [
         "plan", "startMonth", "startDay", "timeZone", "quota", "cap", "newWindow", "until", "then", "thenNewWindow",
-        "used", "credits",
-        "blockFor",
+        "used", "fromCredits", "overage", "credits", "blockFor",
     ]
 
     /// `zones` are those that the body has named so far. Finding one reads a file. `other` reads the fields `beside`
@@ -118,7 +117,10 @@ enum KeyBody {
             (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
             guard !beside.contains(name) else { return try other(&json, body, name) }
             switch name {
-            case "used": found[name] = try usage(&json, body)
+            case "used": found[name] = try usage(&json, body, field: "used") { .used($0, per: $1) }
+            case "fromCredits":
+                found[name] = try usage(&json, body, field: "fromCredits") { .paid($0, by: .credits, per: $1) }
+            case "overage": found[name] = try usage(&json, body, field: "overage") { .paid($0, by: .overage, per: $1) }
             case "newWindow": found[name] = try json.boolean(body, field: "newWindow") ? [.newWindow] : []
             case "thenNewWindow": thenNewWindow = try json.boolean(body, field: "thenNewWindow")
             case "until": until = .some(try planEnd(&json, body))
@@ -135,12 +137,6 @@ enum KeyBody {
         let endsPlan: Bool = (until ?? nil) != nil
         if thenNewWindow == true { found["thenNewWindow"] = [.thenNewWindow] }
         if thenNewWindow == false, endsPlan { found["thenNewWindow"] = [.thenSameWindow] }
-        if endsPlan, found["plan"] == nil, case .quotas(let own)? = found["quota"]?.first, !own.isEmpty {
-            throw ScanError(
-                offset: json.offset,
-                message: "'until' ends a plan, and not a key's own 'quota': put that quota into a plan, and name it",
-                isOfMeaning: true)
-        }
         let actions: [KeyRequest.Action] = fields.flatMap { found[$0] ?? [] }
         guard actions.isEmpty, beside.isEmpty else { return actions }
         let name: String = found["newWindow"] == nil ? "thenNewWindow" : "newWindow"
@@ -218,19 +214,23 @@ enum KeyBody {
     }
 
     /// `1234`, or `{"month":1234}`.
-    private static func usage(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) -> [KeyRequest.Action] {
-        guard isNext("{", json, body) else { return [.used(try json.integer(body, field: "used"), per: nil)] }
+    private static func usage(
+        _ json: inout JSONScanner, _ body: Span<UInt8>, field: StaticString,
+        _ action: (_ tokens: Int64, Period?) -> KeyRequest.Action
+    ) throws(ScanError) -> [KeyRequest.Action] {
+        guard isNext("{", json, body) else { return [action(try json.integer(body, field: field), nil)] }
         var (actions, seen): ([KeyRequest.Action], Set<Period>) = ([], [])
         try json.list(body, from: "{", to: "}") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
             let start: Int = json.offset
-            let period: Period = try read(json.name(body), of: "used", at: start, TermsText.period)
+            let period: Period = try read(json.name(body), of: "\(field)", at: start, TermsText.period)
             guard seen.insert(period).inserted, seen.count <= Quota.maximumPeriods else {
-                throw ScanError(offset: start, message: "field 'used': name each of the rule's periods at most once")
+                throw ScanError(
+                    offset: start, message: "field '\(field)': name each of the rule's periods at most once")
             }
-            actions.append(.used(try json.integer(body, field: "used"), per: period))
+            actions.append(action(try json.integer(body, field: field), period))
         }
         if actions.isEmpty {
-            throw ScanError(offset: json.offset, message: "field 'used': name a period, such as month")
+            throw ScanError(offset: json.offset, message: "field '\(field)': name a period, such as month")
         }
         return actions
     }

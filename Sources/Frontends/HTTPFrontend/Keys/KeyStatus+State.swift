@@ -45,7 +45,7 @@ extension KeyStatus {
         quota = state.terms.quotas.isEmpty ? nil : state.terms.quotas.map(TermsText.render)
     }
 
-    /// If a change has stored a plan or its end, this names the key's own terms that the plan does not replace.
+    /// If a change has stored a plan or its end, this names the key's own terms that still override its plan.
     mutating func noteKeptTerms(after actions: [KeyRequest.Action]) {
         let changesPlan: Bool = actions.contains { action in
             switch action {
@@ -66,10 +66,12 @@ extension KeyStatus.Refusal {
             case .block: ("block", nil)
             case .room: ("room", nil)
             case .quota(let period): ("quota", period)
+            case .cap(let period): ("quota", period)
             }
         // That is the second in which it has happened.
         let at: String = TimeText.render(max(0, refusal.at.ns) / 1_000_000_000 * 1_000_000_000)
         self.init(at: at, refusedBy: limit, per: period.map(QuotaText.render), cost: refusal.cost)
+        if case .cap = refusal.cause { capped = true }
     }
 }
 
@@ -129,6 +131,7 @@ extension KeyHistory.Change {
         case .cap(let most): (action, cap) = ("cap", most)
         case .erase: action = "delete"
         case .replay: action = "replay"
+        case .paid: action = "paid"
         }
         if !change.forgotten.isEmpty {
             forgotten = Dictionary(

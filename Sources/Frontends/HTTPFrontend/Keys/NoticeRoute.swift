@@ -85,9 +85,9 @@ extension NoticeList {
             let notice: Notice = entry.notice
             return Entry(
                 rule: notice.rule, key: KeyText.text(of: notice.key), per: QuotaText.render(notice.period),
-                end: TimeText.render(notice.end), percent: notice.credits == nil ? notice.percent : nil,
-                credits: notice.credits, refused: notice.isRefusal ? true : nil, at: TimeText.render(notice.at),
-                cursor: entry.cursor.description)
+                end: TimeText.render(notice.end), percent: notice.percent > 0 ? notice.percent : nil,
+                credits: notice.credits, cap: notice.cap, refused: notice.isRefusal ? true : nil,
+                at: TimeText.render(notice.at), cursor: entry.cursor.description)
         }
         self.init(notices: entries, next: page.next.description, hasMissed: page.missed)
     }

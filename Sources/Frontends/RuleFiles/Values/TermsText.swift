@@ -63,6 +63,14 @@ package enum TermsText {
         return parts.map { .used($0.tokens, per: $0.period) }
     }
 
+    /// A part of a usage.
+    package static func tokens(_ text: String) throws(Fault) -> Int64 {
+        guard let tokens = number(text), tokens <= Quota.maximumTokens else {
+            throw fault(text, "0 or more tokens without separators, such as 1234")
+        }
+        return tokens
+    }
+
     package static func credits(_ text: String) throws(Fault) -> Int64 {
         guard let tokens = number(text), tokens <= Quota.maximumTokens else {
             throw fault(text, "0 or more credits without separators, such as 1234")

@@ -761,7 +761,9 @@ extension NodeDriver: PeerTransportDelegate {
     func received(_ message: ArraySlice<UInt8>, from peer: NodeID) throws {
         if WatchMessage.isOne(message) { return try observer.receive(message, from: peer, now: SystemClock.now()) }
         if RefusalMessage.isOne(message) {
-            return try refusals.receive(message, from: peer, path: path, transport: transport, now: SystemClock.now())
+            return try refusals.receive(
+                message, from: peer, path: path, transport: transport, format: runtime.view.format,
+                now: SystemClock.now())
         }
         if DemandNotice.isOne(message) { return try receive(notice: message, from: peer) }
         if RecordingMessage.isOne(message) { return try recorder.receive(message, from: peer, now: SystemClock.now()) }

@@ -1,4 +1,5 @@
 import MillraceBasics
+import MillraceClusterState
 import MillraceLimiterCore
 import MillraceObservations
 import MillracePeerTransport
@@ -26,11 +27,15 @@ struct RefusalDesk {
     /// Takes a message of another node. Throws if it is malformed.
     mutating func receive(
         _ message: ArraySlice<UInt8>, from peer: NodeID, path: SharedAllowances, transport: PeerTransport,
-        now: ClockTime
+        format: Format, now: ClockTime
     ) throws {
         switch try RefusalMessage(decoding: message) {
         case .question(let number, let ids):
-            let refusals: [PastRefusal] = path.refusals(of: ids).map { $0.moved(by: -now.ns) }
+            var refusals: [PastRefusal] = path.refusals(of: ids).map { $0.moved(by: -now.ns) }
+            // Until the log has this format, the peer may be of a release that knows no such cause.
+            for i in refusals.indices where format < .audit {
+                if case .cap(let period) = refusals[i].cause { refusals[i].cause = .quota(period) }
+            }
             transport.send(RefusalMessage.answer(number: number, refusals).bytes, to: peer)
             transport.flush()
         case .answer(let number, let refusals):

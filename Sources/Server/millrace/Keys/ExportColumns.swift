@@ -19,9 +19,10 @@ struct ExportColumns {
     private let start: Int?
     private let end: Int?
     private let final: Int?
-    private let fromCredits: Int?
-    /// The columns that the cluster works out from the usage.
-    private let derived: [Int]
+    /// In the order in which they act.
+    private let payers: [(payer: Payer, place: Int)]
+    /// It is not loaded: the key's plan has the limit.
+    private let limit: Int?
     /// Most rows have the same few windows.
     private var known: [[String]: Window] = [:]
 
@@ -37,17 +38,38 @@ struct ExportColumns {
         else { return nil }
         (per, start) = (names.firstIndex(of: "per"), names.firstIndex(of: "start"))
         (end, final) = (names.firstIndex(of: "end"), names.firstIndex(of: "final"))
-        fromCredits = names.firstIndex(of: "fromcredits")
-        derived = ["limit", "overage"].compactMap { names.firstIndex(of: $0) }
+        payers = Payer.allCases.compactMap { payer in
+            names.firstIndex(of: payer.column.lowercased()).map { (payer, $0) }
+        }
+        limit = names.firstIndex(of: "limit")
     }
 
-    var places: [Int] { [per, start, end, final, fromCredits].compactMap(\.self) + derived }
+    var places: [Int] { [per, start, end, final, limit].compactMap(\.self) + payers.map(\.place) }
 
     var hasEnds: Bool { end != nil }
 
-    /// Whether credits have paid for some of a row's usage.
-    func isPaidFromCredits(_ cells: [[UInt8]]) -> Bool {
-        fromCredits.map { cells[$0].contains(where: (UInt8(ascii: "1")...UInt8(ascii: "9")).contains) } ?? false
+    /// The changes that say what has paid for a row's `used` tokens. An empty cell leaves that to the quota.
+    func payments(of cells: [[UInt8]], used: Int64, per period: Period?, line: Int) throws(CSVReader.Fault)
+        -> [KeyRequest.Action]
+    {
+        var actions: [KeyRequest.Action] = []
+        var unpaid: Int64 = used
+        for (payer, place) in payers where !cells[place].isEmpty {
+            let text = String(decoding: cells[place].prefix(80), as: UTF8.self)
+            let tokens: Int64
+            do { tokens = try TermsText.tokens(text) } catch {
+                throw CSVReader.Fault(line: line, column: payer.column, error.message)
+            }
+            guard tokens <= unpaid else {
+                throw CSVReader.Fault(
+                    line: line, column: payer.column,
+                    "'fromCredits' and 'overage' are parts of 'used', but add up to more than \(used): correct them, "
+                        + "or empty these cells")
+            }
+            unpaid -= tokens
+            actions.append(.paid(tokens, by: payer, per: period))
+        }
+        return actions
     }
 
     /// The window of a row.

@@ -11,6 +11,12 @@ struct ExportedKey {
         init(_ window: ExportColumns.Window) { (period, start) = (window.period, window.startText) }
     }
 
+    /// A column of one period. The column `used` has no payer.
+    private struct Total: Hashable {
+        var payer: Payer?
+        var period: Period?
+    }
+
     /// The rows of the key's present plan, and those without usage.
     private(set) var present: [KeyTable.Row] = []
     /// The rows of the plans that the key has left, in the order in which it has left them.
@@ -37,7 +43,7 @@ struct ExportedKey {
 
     /// Adds the usage of the earlier plans to the row that stands for the whole key.
     ///
-    /// A node sets a window's total, and bills what that adds under the key's plan. So the key goes through its plans
+    /// A node sets a window's totals, and bills what they add under the key's plan. So the key goes through its plans
     /// again. It begins at 0, so that a second load has the same result.
     func addEarlierUsage(to row: inout KeyTable.Row, hasPlans: Bool) throws(CSVReader.Fault) {
         var plans: [KeyTable.Row] = []
@@ -59,18 +65,25 @@ struct ExportedKey {
                     line: past.line, message: "the same key has another usage in line \(other): keep one")
             }
         }
-        var totals: [Period?: Int64] = [:]
+        var totals: [Total: Int64] = [:]
         var steps: [[KeyRequest.Action]] = [[]]
+        func add(_ tokens: Int64, to total: Total) -> Int64 {
+            let sum: Int64 = (Amount(totals[total] ?? 0) + tokens).value
+            totals[total] = sum
+            return sum
+        }
         func summed(_ actions: [KeyRequest.Action]) -> [KeyRequest.Action] {
             actions.map { action in
-                guard case .used(let tokens, let period) = action else { return action }
-                let total: Int64 = (Amount(totals[period] ?? 0) + tokens).value
-                totals[period] = total
-                return .used(total, per: period)
+                switch action {
+                case .used(let tokens, let period): .used(add(tokens, to: Total(period: period)), per: period)
+                case .paid(let tokens, let payer, let period):
+                    .paid(add(tokens, to: Total(payer: payer, period: period)), by: payer, per: period)
+                default: action
+                }
             }
         }
         for plan in plans {
-            for case .used(_, let period) in plan.actions where totals[period] == nil {
+            for case .used(_, let period) in plan.actions where totals[Total(period: period)] == nil {
                 steps[0].append(.used(0, per: period))
             }
             steps.append(summed(plan.actions))
@@ -81,5 +94,5 @@ struct ExportedKey {
 }
 
 extension KeyRequest.Action {
-    var setsUsage: Bool { if case .used = self { true } else { false } }
+    var setsUsage: Bool { if case .used = self { true } else { namesPayer } }
 }

@@ -18,8 +18,6 @@ struct KeyColumns {
     private var export: ExportColumns?
     /// The keys that look like those of an export, in a table that does not.
     private(set) var escapedKeys = RowWarning()
-    /// The rows of an export whose usage credits have paid for in part.
-    private(set) var paidRows = RowWarning()
     /// Finding a zone reads a file.
     private var zones: [String: [KeyRequest.Action]] = [:]
 
@@ -107,12 +105,7 @@ struct KeyColumns {
             {
                 if period == nil { actions = [.used(tokens, per: window.period)] }
                 row.windows = [window]
-                if export!.isPaidFromCredits(cells) {
-                    paidRows.add(
-                        line: line,
-                        "'fromCredits' cannot be loaded, so the bill may show what credits have paid for as overage: "
-                            + "keep this file, and subtract them on the invoice")
-                }
+                actions += try export?.payments(of: cells, used: tokens, per: period ?? window.period, line: line) ?? []
             }
             row.actions += actions
         }

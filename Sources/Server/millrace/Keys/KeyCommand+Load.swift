@@ -34,7 +34,8 @@ extension KeyCommand {
                 in the key's time zone, and a time of day without a zone counts as UTC. A date such as 2/1/2027 needs \
                 --date-order. If the end has passed, the key gets the plan in 'then', or none. Storing a plan \
                 without 'until' cancels the key's planned end, which makes a free trial last for ever, so the \
-                command names each end that it cancels.
+                command names each end that it cancels. A key's own quota ends with its stored plan, so a file that \
+                gives such a key another plan needs the column 'quota'.
 
                 The whole file is checked first, and a mistake is reported with its line. Repeated rows are not added \
                 up. Load 'used' and 'credits' before the keys' requests begin. An open window keeps its end despite \
@@ -45,12 +46,13 @@ extension KeyCommand {
                 An export of 'millrace usage' can be loaded until its windows end, also after a spreadsheet has saved \
                 it. A file counts as an export if it has the column 'per' or 'fromCredits', or three of 'start', \
                 'end', 'limit' and 'final'. The apostrophe before a key such as 007 is removed. If a window has rows \
-                of several plans, each is restored, and the key gets the plan of the row that ends last. The overage \
-                follows from the usage and the quotas. Before you bill from the loaded rule, check these:
+                of several plans, each is restored, and the key gets the plan of the row that ends last. Each row \
+                keeps its 'fromCredits', and its 'overage' unless a larger quota now pays for that. Before you bill \
+                from the loaded rule, check these:
 
-                - 'fromCredits' is not loaded: keep the file, and subtract it from this window's overage, down to 0.
-                - An export has no planned ends, credits, caps, start days or time zones: add those columns. Give \
-                grants again.
+                - If you have changed 'used', empty 'overage' too. It then follows from the quota.
+                - An export has no planned ends, own quotas, balances of credits, caps, start days or time zones: add \
+                those columns. Give grants again.
                 - The plans are stored. If your requests name them, load the keys once more, with an empty 'plan'.
                 - A window may end at another time than in the export. --dry-run warns of that.
                 """)
@@ -95,6 +97,7 @@ extension KeyCommand {
                 let now: Date = try await clusterTime(asking: client, about: table.rows[0].key)
                 try await check(table, of: name, with: client)
                 table.passEnds(by: now).print(file: name)
+                try await checkOwnQuotas(in: table, of: name, with: client)
                 await warnOfEnds(in: table, of: name, with: client)
                 if !dryRun {
                     let whole: String? = id.value(isNeeded: newWindow || table.hasRelativeEnds)
@@ -153,7 +156,6 @@ extension KeyCommand {
                         + "'until' and 'then' from 'millrace key list --json'")
             }
             table.columns.escapedKeys.print(file: text.name)
-            table.columns.paidRows.print(file: text.name)
             table.columns.ends?.timesWithoutZone.print(file: text.name)
             table.repeatedRows.print(file: text.name)
             if let row = table.rowOfSums {
@@ -218,6 +220,28 @@ extension KeyCommand {
                 }
             }
             idle.print(file: name)
+        }
+
+        /// Throws if a key would lose its own quota with its plan, as when a plan is renamed.
+        private func checkOwnQuotas(in table: KeyTable, of name: String, with client: HTTPClient) async throws {
+            guard !table.columns.terms.contains(where: { $0.term == .quota }),
+                table.columns.plan != nil || table.columns.ends != nil,
+                let plans = try await client.plans(ofRule: rule),
+                plans.contains(where: { !$0.periods.isEmpty || !$0.slidingPeriods.isEmpty })
+            else { return }
+            var dropped = RowWarning()
+            try await client.look(at: table.rows, of: rule) { row, status in
+                guard row.dropsOwnQuota(of: status), let quota = status.quota?.joined(separator: ",") else { return }
+                dropped.add(
+                    line: row.line,
+                    "'\(KeyText.text(of: row.key).visible)' would lose its own quota of \(quota.visible) with its plan")
+            }
+            guard let first = dropped.first else { return }
+            let rows: String = KeyStatusText.count(dropped.count, "such row")
+            throw StartFailure(
+                .failed,
+                "\(name):\(first.line): \(first.message) (\(rows))\n  nothing was stored: add the column 'quota', with "
+                    + "each own quota that is to stay. 'millrace key list --json' has them")
         }
 
         /// Names every planned end that the table cancels, since nothing else will remember it.

@@ -13,9 +13,9 @@ extension KeyCommand {
                 "Set a key's own billing day, time zone, quota or cap, the end of its plan, its usage or credits.",
             discussion:
                 """
-                A key's own terms hold under any plan, and --until does not end them. The value 'none' removes a term, \
-                or the end of the plan. An open window keeps its end despite a new start day or time zone, unless you \
-                add --new-window.
+                A key's own quota ends with its plan. Its other terms hold under any plan, and --until does not end \
+                them. The value 'none' removes a term, or the end of the plan. An open window keeps its end despite a \
+                new start day or time zone, unless you add --new-window.
                 """)
 
         @OptionGroup var subject: Subject
@@ -70,11 +70,6 @@ extension KeyCommand {
                 let hint: String = subject.requestedPlan == nil ? "" : "; " + SetTerms.planHint
                 throw ValidationError(
                     "write --start-day, --time-zone, --quota, --cap, --used, --credits, --until or --new-window" + hint)
-            }
-            guard !KeyTerm.endAQuota(actions) else {
-                throw ValidationError(
-                    "--until ends only a plan, and a key's own quota would stay: give the rule a plan with this quota, "
-                        + "and store it with 'millrace key plan RULE KEY PLAN --until END'")
             }
             return actions
         }

@@ -212,7 +212,8 @@ struct KeyCommand: AsyncParsableCommand {
                   millrace key plan teams acme pro --also members:acme/ann --also members:acme/bob
 
                 The count of the key's window goes on, and what it has used so far is billed under the plan that has \
-                counted it. A key's own quota, cap, time zone and credits stay under any plan.
+                counted it. A key that leaves a trial begins a new window. A key's own quota ends with its stored \
+                plan. Its cap, billing day, time zone and credits stay.
                 """)
 
         @OptionGroup var subject: Subject

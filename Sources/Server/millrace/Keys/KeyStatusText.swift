@@ -51,6 +51,7 @@ enum KeyStatusText {
     private static func reason(for refusal: KeyStatus.Refusal) -> String {
         switch refusal.refusedBy {
         case "room": "for lack of memory for new keys"
+        case _ where refusal.capped == true: "for lack of overage" + (refusal.per.map { " per \($0)" } ?? "")
         default: "by its \(refusal.refusedBy)" + (refusal.per.map { " per \($0)" } ?? "")
         }
     }
@@ -96,7 +97,8 @@ enum KeyStatusText {
         let share: String =
             "\(notice.percent ?? 0) % of its quota per \(notice.per), which lasts until \(time(notice.end))"
         let balance: String? = notice.credits.map { $0 == 0 ? "out of credits" : "at most \(count($0, "credit")) left" }
-        let lack: String = notice.credits == nil ? "quota per \(notice.per)" : "credits"
+        let overage: String? = notice.cap.map { "overage, at its cap of \(number($0)) per \(notice.per)" }
+        let lack: String = overage ?? (notice.credits == nil ? "quota per \(notice.per)" : "credits")
         let text: String = notice.refused == true ? "a call was refused for lack of \(lack)" : balance ?? share
         return "\(time(notice.at))  ".visible + name(of: notice.key, in: notice.rule) + ": " + text.visible
     }

@@ -1,4 +1,5 @@
 import Foundation
+import MillraceAdminAPI
 import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceTerminalOutput
@@ -18,18 +19,18 @@ struct KeyTable {
         /// All its changes. Those that choose the key's windows come before any usage.
         var steps: [[KeyRequest.Action]] {
             guard let first = earlierSteps.first else { return [actions] }
-            func choosesWindows(_ action: KeyRequest.Action) -> Bool {
-                switch action {
-                case .startDay, .startMonth, .timeZone, .quotas, .newWindow: true
-                default: false
-                }
-            }
-            let opening: [KeyRequest.Action] = actions.filter(choosesWindows) + first
-            return [opening] + Array(earlierSteps.dropFirst()) + [actions.filter { !choosesWindows($0) }]
+            let opening: [KeyRequest.Action] = actions.filter(\.choosesWindows) + first
+            return [opening] + Array(earlierSteps.dropFirst()) + [actions.filter { !$0.choosesWindows }]
         }
 
         /// Nil unless it stores one.
         var plan: String? { if case .plan(let name) = actions.first { name } else { nil } }
+
+        /// Whether a key in this state would lose an own quota that the row does not speak of.
+        func dropsOwnQuota(of status: KeyStatus) -> Bool {
+            guard case .plan(let new)? = actions.first, status.planStored, status.plan != new else { return false }
+            return status.quota != nil && !actions.contains { if case .quotas = $0 { true } else { false } }
+        }
 
         /// Nil unless it plans one.
         var end: PlanEnd.Time? {
@@ -72,7 +73,8 @@ struct KeyTable {
             let hasCredits: Bool = actions.contains { if case .setCredits = $0 { true } else { false } }
             for action in further {
                 switch action {
-                case .used(_, let period?) where !periods.contains(period) && !periods.contains(nil): continue
+                case .used(_, let period?), .paid(_, _, let period?):
+                    guard !periods.contains(period), !periods.contains(nil) else { return false }
                 case .setCredits where !hasCredits: continue
                 default: return false
                 }

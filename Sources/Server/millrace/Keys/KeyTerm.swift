@@ -26,7 +26,13 @@ enum KeyTerm: String, CaseIterable {
 
     /// The object that asks a node for the plan and the terms among these actions.
     static func json(_ actions: [KeyRequest.Action]) -> String {
-        var (fields, usage): ([String], [String]) = ([], [])
+        var fields: [String] = []
+        // The members of the fields that name periods.
+        var byPeriod: [String: [String]] = [:]
+        func add(_ tokens: Int64, per period: Period?, to field: String) {
+            guard let period else { return fields.append(#""\#(field)":\#(tokens)"#) }
+            byPeriod[field, default: []].append(#""\#(QuotaText.render(period))":\#(tokens)"#)
+        }
         for action in actions {
             switch action {
             case .plan(let name): fields.append(#""plan":\#(name.map(RuleFile.quoted) ?? "null")"#)
@@ -36,8 +42,8 @@ enum KeyTerm: String, CaseIterable {
             case .quotas([]): fields.append(#""quota":null"#)
             case .quotas(let quotas):
                 fields.append(#""quota":[\#(quotas.map { "\"\(TermsText.render($0))\"" }.joined(separator: ","))]"#)
-            case .used(let tokens, nil): fields.append(#""used":\#(tokens)"#)
-            case .used(let tokens, let period?): usage.append(#""\#(QuotaText.render(period))":\#(tokens)"#)
+            case .used(let tokens, let period): add(tokens, per: period, to: "used")
+            case .paid(let tokens, let payer, let period): add(tokens, per: period, to: payer.column)
             case .setCredits(let tokens): fields.append(#""credits":\#(tokens)"#)
             case .until(let end, let next):
                 fields.append(#""until":\#(end.map { RuleFile.quoted(TermsText.render($0)) } ?? "null")"#)
@@ -49,22 +55,10 @@ enum KeyTerm: String, CaseIterable {
             case .show, .reset, .block, .grant, .credit, .refund, .erase, .replay: break
             }
         }
-        if !usage.isEmpty { fields.append(#""used":{\#(usage.joined(separator: ","))}"#) }
-        return "{\(fields.joined(separator: ","))}"
-    }
-
-    /// Whether these actions seem to give a key a quota that ends, although an end is only that of a plan.
-    static func endAQuota(_ actions: [KeyRequest.Action]) -> Bool {
-        var (hasQuota, hasEnd): (Bool, Bool) = (false, false)
-        for action in actions {
-            switch action {
-            case .plan: return false
-            case .quotas(let quotas): hasQuota = !quotas.isEmpty
-            case .until(let end, _): hasEnd = end != nil
-            default: continue
-            }
+        for field in ["used"] + Payer.allCases.map(\.column) {
+            if let members = byPeriod[field] { fields.append(#""\#(field)":{\#(members.joined(separator: ","))}"#) }
         }
-        return hasQuota && hasEnd
+        return "{\(fields.joined(separator: ","))}"
     }
 
     /// Whether these actions give credits to a key, and a plan under which it cannot spend them.
@@ -92,7 +86,6 @@ enum KeyTerm: String, CaseIterable {
             }
             return "the rule has no \(maySlide ? "quota" : "fixed window") per \(name): correct this row, or the rule"
         }
-        if endAQuota(actions) { return "'until' ends only a plan, and not the key's own quota: add the column 'plan'" }
         // The periods under each plan that the key may have.
         var possible: [[String]] = plans.map(\.periods).filter { !$0.isEmpty }
         for action in actions {

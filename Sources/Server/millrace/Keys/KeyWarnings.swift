@@ -21,7 +21,7 @@ struct KeyWarnings {
             case .credit: lines += ofAnyGrant + (hasWindows ? [] : [Self.idleCredits])
             case .setCredits(1...) where !hasWindows: lines.append(Self.idleCredits)
             case .newWindow: lines += ofShortMonth
-            case .plan: lines += ofCancelledEnd
+            case .plan: lines += ofCancelledEnd + ofEndedQuota
             case .until(.some, _): lines += ofLastingTerms
             default: continue
             }
@@ -50,9 +50,9 @@ struct KeyWarnings {
     private var ofKeptTerms: [String] {
         let kept: [String] = after.keptTerms ?? []
         var lines: [String] = []
-        if kept.contains("quota"), let quota = after.quota {
+        if kept.contains("quota"), let quota = after.quota, after.until == nil {
             lines.append(
-                "the key keeps its own quota of \(quota.joined(separator: " and ").visible) in place of any plan's: "
+                "the key keeps its own quota of \(quota.joined(separator: " and ").visible) in place of the plan's: "
                     + "'millrace key set' with --quota none removes it")
         }
         if kept.contains("cap"), let cap = after.cap, !actions.contains(.cap(cap)) {
@@ -61,6 +61,11 @@ struct KeyWarnings {
                     + "'millrace key set' with --cap none removes it")
         }
         return lines
+    }
+
+    private var ofEndedQuota: [String] {
+        guard after.quota == nil, let quota = before?.quota?.joined(separator: ",").visible else { return [] }
+        return ["the key's own quota has ended with its plan: 'millrace key set' with --quota \(quota) sets it again"]
     }
 
     private var ofCancelledEnd: [String] {

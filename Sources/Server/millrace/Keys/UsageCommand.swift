@@ -25,7 +25,7 @@ struct UsageCommand: AsyncParsableCommand {
 
     @OptionGroup var list: ListOptions
 
-    @Flag(help: "Export each key's last window, instead of its current one.")
+    @Flag(help: "Export the windows that have ended in the last period, instead of the current ones.")
     var previous: Bool = false
 
     @Option(

@@ -44,7 +44,9 @@ struct Check: AsyncParsableCommand {
             }
             guard !names.isEmpty else { return }
             let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: names, alreadyRead: read) }
-            if let refusal = IneffectiveRules.refusal(of: set.rules.map { .put($0) }, to: []) {
+            // As at a node, the rules that domains become are not among those changes.
+            let written: [Rule] = set.parts.flatMap { if case .rules(let rules) = $0 { rules } else { [] } }
+            if let refusal = IneffectiveRules.refusal(of: written.map { .put($0) }, to: []) {
                 throw StartFailure(.configuration, "\(names.joined(separator: ", ")): \(refusal)")
             }
             let name: String = names.map { read[$0]?.name ?? $0 }.joined(separator: ", ")

@@ -75,7 +75,10 @@ test("each plan has its row, and overage comes after credits and ends at the cap
   await client.setKey("sold", "ann", { cap: 30, credits: 5 });
   assert.deepEqual((await client.setKey("sold", "ann", { plan: "pro" })).keptTerms, ["cap"]);
   assert.equal((await client.acquire("sold", "ann", { cost: 165 })).allowed, true);
-  assert.equal((await client.acquire("sold", "ann", { cost: 11 })).allowed, false);
+  const { allowed, capped } = await client.acquire("sold", "ann", { cost: 11 });
+  assert.deepEqual([allowed, capped], [false, true]);
+  const notice = (await all(client.notices({ rule: "sold", follow: false }))).at(-1);
+  assert.deepEqual([notice.cap, notice.refused, notice.percent], [30, true, 0]);
   const { overage, cap, limits } = await client.keyState("sold", "ann");
   assert.deepEqual([overage, cap, limits[0].overage, limits[0].overageLimit], [20, 30, 20, 30]);
   assert.deepEqual(

@@ -120,9 +120,9 @@ function showLimits(status) {
   });
 }
 
-function describeRefusal({refusedBy, per, cost}) {
+function describeRefusal({refusedBy, per, capped, cost}) {
   const reason = {room: 'for lack of memory for new keys'}[refusedBy]
-    ?? `by its ${refusedBy}` + (per ? ' per ' + period(per) : '');
+    ?? (capped ? 'for lack of overage' : `by its ${refusedBy}`) + (per ? ' per ' + period(per) : '');
   return `A request for ${plural(cost, 'token')}, refused ${reason}`;
 }
 

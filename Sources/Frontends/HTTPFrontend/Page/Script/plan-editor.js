@@ -5,7 +5,8 @@ function planEditor(status, rule) {
   const plans = {options: [...Object.keys(rule.plans).map(name => [name]), ['No stored plan', '']],
     note: name => sentence(inWords(limitsUnder(rule, name)))};
   const beginnings = {
-    now: 'The key keeps what it has used in the current window.',
+    now: hasTrial(status) ? 'Another plan ends the trial now, and begins a new window. The billing day stays.'
+      : 'The key keeps what it has used in the current window.',
     newWindow: 'The current window ends, and stays on the bill. A whole one begins'
       + (calendarOf(rule, status, 'month') ? ', and today becomes the billing day.' : '.')
       + (calendarOf(rule, status, 'year') ? ' With a quota per year, its years begin on today’s date.' : ''),
@@ -14,7 +15,7 @@ function planEditor(status, rule) {
   const isNow = ({begins}) => begins !== 'windowEnd', others = otherRulesWithPlans();
   return {
     title: 'Change the plan', submit: 'Store',
-    about: [status.quota && 'This key has its own quota, which holds under every plan.',
+    about: [status.quota && 'This key has its own quota, which ends with its stored plan.',
       status.cap !== undefined && 'Its cap on overage holds under every plan.'].filter(Boolean).join(' '),
     fields: [
       {name: 'plan', label: 'Plan', ...plans, value: status.planStored ? status.plan : ''},
@@ -42,10 +43,17 @@ function planEditor(status, rule) {
   };
 }
 
+const hasTrial = status => status.thenNewWindow && status.overage === undefined;
+
+// A key's own quota once a plan is stored for it. It ends if that replaces another one.
+const quotaAfter = (status, plan) => status?.planStored && status.plan !== plan ? undefined : status?.quota;
+
 function planChange({plan, begins, ends, days, date, next, thenNewWindow}, status, rule) {
+  const own = quotaAfter(status, plan);
   if (begins === 'windowEnd') {
     return {body: {until: 'windowEnd', then: plan || null}, done: `When the window ends, it gets ${planName(plan)}.`,
-      question: downgradeQuestion(limitsUnder(rule, plan, status.quota), status, rule, 'When the window ends')};
+      question: downgradeQuestion(limitsUnder(rule, plan, status.planStored ? own : undefined), status, rule,
+        'When the window ends')};
   }
   const zone = zoneOf(rule, status), body = {plan: plan || null};
   let done = plan ? `The plan ${plan} is stored.` : 'It has no stored plan now.';
@@ -58,15 +66,17 @@ function planChange({plan, begins, ends, days, date, next, thenNewWindow}, statu
   if (begins === 'newWindow') {
     body.newWindow = true;
     // A whole month needs today as its billing day, and a whole year needs this month too.
-    if (limitsUnder(rule, plan, status.quota).quota.some(({per}) => per === 'year')) {
+    if (limitsUnder(rule, plan, own).quota.some(({per}) => per === 'year')) {
       body.startMonth = monthOfYear(clusterTime(status), zone);
     }
     if (body.startMonth || calendarOf(rule, status, 'month')) body.startDay = dayOfMonth(clusterTime(status), zone);
     done += ' A new window has begun' + (body.startDay ? `, and its billing day is ${body.startDay}.` : '.');
   }
-  const ask = (name, from, when) => downgradeQuestion(limitsUnder(rule, name, status.quota), from, rule, when);
-  const question = ask(plan, body.newWindow ? {...status, limits: []} : status)
-    ?? (body.until && ask(next, {...status, plan, ...body.thenNewWindow && {limits: []}}, 'When the plan ends'));
+  const ask = (name, quota, from, when) => downgradeQuestion(limitsUnder(rule, name, quota), from, rule, when);
+  const isWhole = body.newWindow || hasTrial(status) && plan !== status.plan;
+  const question = ask(plan, own, isWhole ? {...status, limits: []} : status)
+    ?? (body.until && ask(next, next && next === plan ? own : undefined,
+      {...status, plan, quota: own, ...body.thenNewWindow && {limits: []}}, 'When the plan ends'));
   return {body, done, isOnce: body.newWindow, question};
 }
 
@@ -81,7 +91,7 @@ function otherRulesWithPlans() {
 const alsoField = ({rule, status}, plan) => ({
   ...alsoBox(rule.name), value: status?.plan === plan,
   note: (_, values) => (status ? `It has ${planName(status.plan)} there.` : 'It is new there.')
-    + ` It would get ${inWords(limitsUnder(rule, values.plan, status?.quota))}.`,
+    + ` It would get ${inWords(limitsUnder(rule, values.plan, quotaAfter(status, values.plan)))}.`,
   when: ({plan, begins, ends, next}) => mayChangeKeys(rule.name)
     && [plan, begins !== 'windowEnd' && ends !== 'never' && next].every(name => !name || rule.plans[name]),
 });
@@ -108,8 +118,9 @@ function withOtherRules(change, values, others, ownStatus) {
 
 // When the window of the followed key's longest quota ends, after a change of its plan.
 function endOfWindow({plan, begins}) {
-  const {status} = followed, quotas = limitsUnder(followedRule(), begins === 'windowEnd' ? status.plan : plan,
-    status.quota).quota.filter(quota => !quota.sliding).sort((a, b) => lengthOf(b.per) - lengthOf(a.per));
+  const {status} = followed, name = begins === 'windowEnd' ? status.plan : plan;
+  const quotas = limitsUnder(followedRule(), name, quotaAfter(status, name)).quota.filter(quota => !quota.sliding)
+    .sort((a, b) => lengthOf(b.per) - lengthOf(a.per));
   const end = begins !== 'newWindow' && quotasOf(status).find(({per}) => per === quotas[0]?.per)?.resetsAt;
   if (end) return end;
   throw new Error('the other rules cannot follow a window that has not begun: choose another end, or untick them');
