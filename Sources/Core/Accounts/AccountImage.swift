@@ -7,7 +7,9 @@ import MillraceTables
 /// A copy of all accounts, for a snapshot. It leaves out what only some replicas have swept, so equal states give equal
 /// bytes. Each log format has appended its sections to those before.
 package struct AccountImage: Sendable {
-    fileprivate var books: Books
+    /// They lack their store's ``AccountStore/keys``.
+    fileprivate let books: Books
+    fileprivate let sharedKeys: SharedKeys
     fileprivate let calls: CallMemory
     fileprivate let history: KeyHistory
     fileprivate let proposers: Proposers
@@ -16,16 +18,11 @@ package struct AccountImage: Sendable {
     fileprivate let chores: Chores
 
     /// About the size of its encoding, and rather more.
-    package var expectedBytes: Int {
-        books.store.expectedBytes + books.notices.expectedBytes + books.journal.expectedBytes + 48 * plain.count + 40
-            * calls.ids.count
-    }
+    package let expectedBytes: Int
 
-    /// It lets the customers' pages go at once, so it can be called only once.
-    package mutating func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter) {
         precondition(!books.now.semantics.lacksLedger, "only the present formats are written")
-        let keys = KeyImage(of: books.store.keys)
-        books.store.keys = KeyStore()
+        let keys: KeyImage = sharedKeys.image()
         let (now, clock): (Moment, ClusterClock) = (books.now, books.now.clock)
         writer.write(clock.time)
         writer.write(clock.steady)
@@ -80,9 +77,13 @@ package struct AccountImage: Sendable {
 
 extension AccountTable {
     package func image() -> AccountImage {
-        AccountImage(
-            books: books, calls: calls, history: history, proposers: proposers, plain: plain, retention: retention,
-            chores: chores)
+        var rest: Books = books
+        rest.store.keys = KeyStore()
+        return AccountImage(
+            books: rest, sharedKeys: SharedKeys(books.store.keys), calls: calls, history: history, proposers: proposers,
+            plain: plain, retention: retention, chores: chores,
+            expectedBytes: books.store.expectedBytes + books.notices.expectedBytes + books.journal.expectedBytes
+                + 48 * plain.count + 40 * calls.ids.count)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.

@@ -1,10 +1,15 @@
 import MillraceBasics
-import MillraceLimiterCore
 import TestSupport
 import Testing
 
 @testable import MillraceAccounts
 @testable import MillraceJudge
+@testable import MillraceLimiterCore
+@testable import MillraceTables
+
+extension PagedTable {
+    fileprivate var allPages: [[Cell]] { (pages.chunks + halves.chunks).joined().filter { !$0.isEmpty } }
+}
 
 /// A usual customer has one cell, and its usual call follows a precedent. Neither may change an answer or a snapshot.
 struct CellTests {
@@ -25,6 +30,34 @@ struct CellTests {
         let later = (log.ledger.table.used.places, log.ledger.table.counts.counters)
         let bytesOfNames: Int = log.ledger.table.books.store.keys.customers.names.capacity
         #expect(later == (0, 0) && bytesOfNames == 0)
+    }
+
+    /// The rest of a customer's 128 bytes is for the log since the last snapshot.
+    @Test func aCustomerTakesAtMost88BytesAlsoWhileASnapshotIsEncoded() {
+        let log = RateLog(rule(rate(), quota(1_000)))
+        var keys: KeyStore { log.ledger.table.books.store.keys }
+        func pages() -> Set<UnsafeRawPointer?> {
+            Set(keys.customers.cells.shards.flatMap(\.allPages).map { $0.withUnsafeBytes(\.baseAddress) })
+        }
+        let names: [String] = (0..<4_000).map { "customer:\(100_000 + $0)" }
+        for name in names { _ = log.ledger.apply(.request(log.permit(1, key: name))) }
+        let ofCells: Int = keys.customers.cells.shards.reduce(0) { $0 + 56 * $1.capacity + 48 * $1.allPages.count }
+        #expect(ofCells + keys.customers.names.capacity <= 88 * names.count)
+
+        // The node goes on with its own pages, although somebody has kept a copy of the image.
+        let image: AccountImage = log.ledger.table.image()
+        let stray: AccountImage = image
+        var writer = ByteWriter()
+        image.encode(into: &writer)
+        let before: Set<UnsafeRawPointer?> = pages()
+        for name in names.prefix(500) { _ = log.ledger.apply(.request(log.permit(1, key: name))) }
+        let copied: Int = pages().subtracting(before).count
+        #expect(copied == 0)
+
+        var again = ByteWriter()
+        stray.encode(into: &again)
+        let isUnchanged: Bool = again.bytes == writer.bytes
+        #expect(isUnchanged)
     }
 
     @Test func aNumberThatOutgrowsItsCellIsKeptWhole() {

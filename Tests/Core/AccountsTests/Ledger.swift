@@ -123,8 +123,7 @@ struct Ledger: ~Copyable {
 
     var bytes: [UInt8] {
         var writer = ByteWriter()
-        var image = table.image()
-        image.encode(into: &writer)
+        table.image().encode(into: &writer)
         return writer.bytes
     }
 

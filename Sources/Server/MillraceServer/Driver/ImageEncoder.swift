@@ -11,6 +11,8 @@ struct ImageEncoder {
 
     init(loop: any EventLoop) { idle = loop.makeSucceededVoidFuture() }
 
+    /// `make` must call its parameter `consuming`, and not `$0`. Otherwise it keeps a copy until it returns, and the
+    /// node must copy each page that it changes meanwhile.
     mutating func encode<Value: Sendable>(
         _ image: StateImage, with make: @escaping @Sendable (consuming StateImage) -> Value
     ) -> EventLoopFuture<Value> {

@@ -408,7 +408,7 @@ final class NodeDriver: @unchecked Sendable {
         if !outputs.decided.isEmpty { deliver(outputs.decided) }
         if !outputs.plainAnswers.isEmpty { plainCallers.deliver(outputs.plainAnswers) }
         for write in outputs.writes { submit(write) }
-        if outputs.hasImage, let image = outputs.image { encode(image) }
+        if outputs.hasImage, let image = outputs.image.take() { encode(image) }
         if let snapshot = outputs.snapshot {
             if outputs.renewsFolder { wal.renew(with: snapshot) } else { wal.saveSnapshot(snapshot) }
         }
@@ -458,7 +458,10 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func encode(_ image: StateImage) {
-        encoder.encode(image) { EncodedImage($0) }.assumeIsolated().whenSuccess { [self] encoded in
+        let result: EventLoopFuture<EncodedImage> = encoder.encode(image) { (image: consuming StateImage) in
+            EncodedImage(image)
+        }
+        result.assumeIsolated().whenSuccess { [self] encoded in
             runtime.encoded(encoded)
             finish(SystemClock.now())
         }
@@ -594,7 +597,7 @@ final class NodeDriver: @unchecked Sendable {
     func backup() async -> Backup? {
         try? await loop.flatSubmit { [self] () -> EventLoopFuture<Backup?> in
             guard !isStopped, let image = runtime.image() else { return loop.makeSucceededFuture(nil) }
-            return encoder.encode(image) { Backup(of: $0) }
+            return encoder.encode(image) { (image: consuming StateImage) in Backup(of: image) }
         }.get()
     }
 
