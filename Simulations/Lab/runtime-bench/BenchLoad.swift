@@ -21,7 +21,15 @@ enum BenchLoad: String, CaseIterable {
     case customers
     /// With ids, each call for a user and its team.
     case teams
-    /// Like `journal`, but paid with credits. No precedent admits such a call, so each node judges it in full.
+    /// Like `journal`, with a second quota for each day.
+    case quotas
+    /// Like `journal`, with a window of a duration: `10000/1h`.
+    case duration
+    /// A limit of Envoy's default domain: windows of a minute that count refusals, and no rate.
+    case envoy
+    /// The same with windows so short that most calls open one, as those of quiet keys do.
+    case openings
+    /// Like `journal`, but paid with credits.
     case credits
     /// Like `credits`, but the calls count as overage.
     case overage
@@ -37,21 +45,35 @@ enum BenchLoad: String, CaseIterable {
     private static let window: CallerWindow = try! CallerWindow(
         tokens: 1_000_000, end: .after(900 * second), options: .isBounded)
 
-    var hasJournal: Bool { self == .journal || self == .credits || self == .overage || self == .reservations }
+    var hasJournal: Bool {
+        switch self {
+        case .journal, .quotas, .duration, .credits, .overage, .reservations: true
+        case .rate, .both, .ids, .attempts, .increx, .plans, .customers, .teams, .envoy, .openings: false
+        }
+    }
+
+    private var hasIDs: Bool { hasJournal || self == .ids || self == .attempts || self == .customers || self == .teams }
 
     func rule() throws -> Rule {
         let perMinute: Limit = try Limit(tokens: 100, per: 60 * BenchLoad.second, burst: 100)
         if self == .rate { return try Rule(name: "bench", limit: perMinute) }
+        if self == .envoy || self == .openings {
+            let length: Int64 = self == .envoy ? 60 * BenchLoad.second : BenchLoad.second / 100
+            return try Rule(name: "bench", limit: .unlimited)
+                .with(quotas: [Quota(tokens: 100, per: .aligned(length), countsRefused: true)])
+        }
         let rule = try Rule(name: "bench", limit: Limit(tokens: 10, per: BenchLoad.second, burst: 1_000))
         let included: Int64 = self == .credits || self == .overage ? 0 : 10_000
-        let quotas: [Quota] = [try Quota(tokens: included, per: .calendar(.month))]
+        let period: Period = self == .duration ? .duration(3_600 * BenchLoad.second) : .calendar(.month)
+        var quotas: [Quota] = [try Quota(tokens: included, per: period)]
+        if self == .quotas { quotas.append(try Quota(tokens: 1_000, per: .calendar(.day))) }
         if self == .customers {
             return try rule.with(quotas: quotas, plans: [Plan(name: "pro", quotas: quotas)])
                 .keeping(Bookkeeping(usageBy: .day, notifyAt: [80, 100]))
         }
         if hasJournal {
             let overage: Int64? = self == .overage ? 10_000 : nil
-            return try rule.with(quotas: quotas, overage: overage).keeping(Bookkeeping().journaling(.calendar(.month)))
+            return try rule.with(quotas: quotas, overage: overage).keeping(Bookkeeping().journaling(period))
         }
         guard self == .plans else { return try rule.with(quotas: quotas) }
         return try rule.with(plans: [Plan(name: "pro", limit: perMinute)])
@@ -87,7 +109,7 @@ enum BenchLoad: String, CaseIterable {
             let permit = JointCall.Permit(bucket: bucket, key: key, cost: 2)
             call = Call(reserving: [permit], id: BenchLoad.reservation(number), life: 60 * BenchLoad.second)
         }
-        guard self != .rate, self != .both, self != .increx, self != .plans else { return call }
+        guard hasIDs else { return call }
         call = call.idempotent(by: withUnsafeBytes(of: number) { IdempotencyKey($0.bytes) })
         guard self == .attempts || hasJournal else { return call }
         call = call.attempted(as: Attempt(random: number + 1))

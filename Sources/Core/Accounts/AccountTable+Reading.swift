@@ -98,7 +98,9 @@ extension AccountTable {
 
     /// Whether the key of a request is new, if the request will take one of the short ways; nil if it will not.
     func isNewOnShortWay(_ request: borrowing AccountRequest, at clock: ClusterClock) -> Bool? {
-        precedents.follow(request, as: nil, books, calls, at: clock)?.isNewKey
+        var now: Moment = books.now
+        now.clock = clock
+        return precedents.follow(request, as: nil, books, calls, at: now)?.isNewKey
             ?? Increment(for: request, books, plain, at: clock)?.isNewKey
     }
 

@@ -46,9 +46,9 @@ package struct AccountTable: ~Copyable {
             if old.lacksCalls != newValue.lacksCalls { books.store.loans = OpenLoans() }
             history.follow(newValue)
             books.journal.lacksReaders = newValue.lacksReaders
+            if old != newValue { precedents.forget() }
             guard old.keepsOneWindow != newValue.keepsOneWindow else { return }
             retention = Retention()
-            precedents.forget(in: &books.store.keys)
             retention.follow(books.rules.policies.keys(), &books, afterOneWindow: true)
         }
     }
@@ -56,7 +56,7 @@ package struct AccountTable: ~Copyable {
     /// Takes the rules in force.
     package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
         books.now.hash = hash
-        precedents.forget(in: &books.store.keys)
+        precedents.forget()
         let changed: [UInt64] = books.rules.follow(rules, at: books.now)
         chores.follow(books.rules)
         retention.follow(changed, &books)
@@ -140,8 +140,8 @@ package struct AccountTable: ~Copyable {
         books.expired.sweep(at: books.now.clock)
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * operations + Int(min(1 << 18, (clock.time - before.time) >> 12))
-        // About once an hour. Otherwise precedents would keep the shapes of windows that have ended.
-        if before.time >> 42 != clock.time >> 42 { precedents.forget(in: &books.store.keys) }
+        // About once an hour. Otherwise precedents would go on remembering a new key's window after it has ended.
+        if before.time >> 42 != clock.time >> 42 { precedents.forget() }
         books.store.sweep(steps, from: before, to: books.now.clock)
         plain.sweep(steps, at: books.now.clock)
         calls.sweep(steps, at: books.now.clock)
@@ -162,9 +162,8 @@ package struct AccountTable: ~Copyable {
     )
         -> AccountOutcome?
     {
-        if let followed = precedents.follow(request, as: identity, books, calls, at: books.now.clock) {
-            assert(isRight(followed, about: request, drift: drift), "a wrong precedent")
-            admit(request, by: followed)
+        if let followed = precedents.follow(request, as: identity, books, calls, at: books.now) {
+            admit(request, by: followed, drift: drift)
             return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
         }
         guard let increment = Increment(for: request, books, plain, at: books.now.clock) else { return nil }
@@ -177,30 +176,29 @@ package struct AccountTable: ~Copyable {
     /// Admits a call for several keys if a precedent admits each of them; nil if it needs the judge.
     private mutating func admitQuickly(_ call: LoggedCall, drift: DriftBound, isAnswered: Bool) -> AccountOutcome? {
         guard call.reservation == nil else { return nil }
-        var found: [Precedents.Followed] = []
+        var found: [UsualCall] = []
         found.reserveCapacity(call.permits.count)
         for i in call.permits.indices {
             guard !(0..<i).contains(where: { call.permits[$0].account == call.permits[i].account }),
-                let followed = precedents.follow(call.permits[i], as: nil, books, calls, at: books.now.clock)
+                let followed = precedents.follow(call.permits[i], as: nil, books, calls, at: books.now)
             else { return nil }
             found.append(followed)
         }
-        assert(zip(found, call.permits).allSatisfy { isRight($0, about: $1, drift: drift) }, "a wrong precedent")
-        call.permits.span.forEachInPlace { admit($1, by: found[$0]) }
+        call.permits.span.forEachInPlace { admit($1, by: found[$0], drift: drift) }
         guard isAnswered else { return .unheard }
         let answers: [AccountAnswer] = found.indices.map { found[$0].answer(to: call.permits[$0], at: books.now.clock) }
         return .call(LoggedCall.Outcome(permits: answers, reservation: nil))
     }
 
-    /// Whether the judge would give the same answer.
-    private func isRight(_ followed: Precedents.Followed, about request: borrowing AccountRequest, drift: DriftBound)
-        -> Bool
-    {
-        followed.answer(to: request, at: clock) == ruling(on: copy request, drift: drift).answer
-    }
-
     @inline(__always)
-    private mutating func admit(_ request: borrowing AccountRequest, by followed: borrowing Precedents.Followed) {
+    private mutating func admit(
+        _ request: borrowing AccountRequest, by followed: borrowing UsualCall, drift: DriftBound
+    ) {
+        if _isDebugAssertConfiguration(),
+            let difference = followed.difference(fromJudgeOf: copy request, books, calls, drift: drift)
+        {
+            preconditionFailure("a wrong precedent: \(difference)")
+        }
         books.checking(request.account, rule: request.limits.rule) { followed.admit(request, &$0, &calls) }
     }
 
@@ -261,7 +259,7 @@ package struct AccountTable: ~Copyable {
             move(for: call.permits[i], reserves: call.reservation != nil, at: index)
         }
         if step.decision.result == .admitted, call.reservation == nil, step.keys == call.permits.count {
-            step.decision.rulings.span.forEachInPlace { precedents.learn(from: $1, about: call.permits[$0], &books) }
+            step.decision.rulings.span.forEachInPlace { precedents.learn(from: $1, about: call.permits[$0], books) }
         }
         return step.outcome
     }
@@ -336,7 +334,7 @@ package struct AccountTable: ~Copyable {
         let (old, step): (ClusterClock, Int64) = (clock, -clock.offset)
         defer { books.now.clock.retentionLimit = .max }
         guard abs(step) >= ClockStep.smallest else { return }
-        precedents.forget(in: &books.store.keys)
+        precedents.forget()
         let before: [Account] = books.accountsToCheck()
         defer { books.check(since: before) }
         books.store.move(by: step, from: books.now)

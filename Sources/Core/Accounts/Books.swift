@@ -90,14 +90,18 @@ struct Books: Sendable {
         for effect in account.effects {
             switch effect {
             case .notice(let notice): notices.add(notice)
-            case .keepBriefly(let end):
-                rules.briefUntil[account.setting.rule] = max(end, rules.briefUntil[account.setting.rule] ?? 0)
+            case .keepBriefly(let end): keepBriefly(account.setting.rule, until: end)
             case .changeHolds(let change):
                 holds.update(of: account.id) { [id = account.id] in $0.apply(change, to: id) }
             case .shareBill, .namePlan: break
             }
         }
         if let old { check(account, since: old) }
+    }
+
+    /// See ``Account/Effect/keepBriefly(until:)``.
+    mutating func keepBriefly(_ rule: UInt64, until end: Int64) {
+        rules.briefUntil[rule] = max(end, rules.briefUntil[rule] ?? 0)
     }
 
     /// Lets a short way write a key into the tables, and then checks it as ``save(_:as:)`` does.

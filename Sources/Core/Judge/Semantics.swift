@@ -51,6 +51,8 @@ package struct Semantics: Equatable, Sendable {
     package var sharesQuotasAcrossPeriods: Bool = false
     /// A late commit counts in the present window, under the present plan.
     package var chargesLateCommitsNow: Bool = false
+    /// The ``Counter/stamp`` of a window with exempt tokens differs from that of other windows.
+    package var stampsExemptTokens: Bool = false
 
     // MARK: Calls
 

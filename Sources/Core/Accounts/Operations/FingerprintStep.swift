@@ -66,7 +66,7 @@ struct FingerprintStep {
 extension AccountTable {
     /// See ``FingerprintStep``.
     package mutating func useFingerprints(inRules names: Set<String>) {
-        precedents.forget(in: &books.store.keys)
+        precedents.forget()
         var step = FingerprintStep(rules: names, at: books.now)
         step.apply(&books, &history)
     }

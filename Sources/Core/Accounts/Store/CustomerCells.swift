@@ -188,25 +188,13 @@ struct CustomerCells: Sendable {
         }
     }
 
-    // MARK: For precedents
-
-    /// Keeps a shape's number valid, until it is let go.
-    mutating func hold(shape: UInt32) { shapes.use(shape) }
-    mutating func letGo(shape: UInt32) { shapes.release(shape) }
-
-    /// Stores a cell that has kept its shape.
-    mutating func replace(_ cell: CustomerCell, as account: BucketID) {
+    /// Stores the cell of a key that has had none. Its shape has the rest of the name.
+    mutating func add(_ open: Open, as account: BucketID, key: borrowing KeyBytes) {
+        var cell: CustomerCell = open.cell
+        cell.key = names.add(key)
+        cell.shape = use(open.shape)
+        list(account, under: open.shape.name!.rule)
         fullAt = max(fullAt, cell.tat)
         cells.set(account, to: cell)
-    }
-
-    /// Adds a cell whose shape is held, and gives it its name.
-    mutating func add(_ cell: CustomerCell, as account: BucketID, key: borrowing KeyBytes, limit: LimitNumber) {
-        var cell: CustomerCell = cell
-        cell.key = names.add(key)
-        shapes.use(cell.shape)
-        count(1, of: limit)
-        list(account, under: shapes[cell.shape].name!.rule)
-        replace(cell, as: account)
     }
 }

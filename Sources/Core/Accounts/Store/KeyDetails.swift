@@ -26,6 +26,11 @@ struct KeyDetails: Sendable {
         bills[id].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
     }
 
+    /// The bill of a counter with this identity: its own, or else the one that it shares. See ``Tally/bill(of:)``.
+    func bill(of counter: Counter, _ id: BucketID, at clock: ClusterClock) -> Bill? {
+        (bill(id, at: clock) ?? counter.sharedBill.flatMap { bill($0, at: clock) })?.joined(ifEnding: counter.end)
+    }
+
     /// Most keys of a plan have the same bill, so it is stored once. Returns false if this one differs.
     mutating func share(_ bill: Bill, of counter: Counter, at clock: ClusterClock) -> Bool {
         guard let id = counter.sharedBill else { return false }

@@ -80,9 +80,18 @@ struct KeyStore: Sendable {
     /// Whether a rule has counters that an export would miss.
     func hasUnnamedCounters(of limit: LimitNumber) -> Bool { unnamedByLimit[limit] != nil }
 
-    /// Stores or removes a counter. Of a key's counters, the one that is kept longest gets the cell.
+    /// Stores or removes a counter.
     mutating func setCounter(_ id: BucketID, of account: BucketID, to counter: Counter?) {
         guard id != account, var open = customers[account] else { return setOtherCounter(id, to: counter) }
+        if put(counter, as: id, of: account, into: &open) { customers.store(open, as: account) }
+    }
+
+    /// The same for a key whose cell the caller stores. Returns whether that has changed. Of a key's counters, the one
+    /// that is kept longest gets the cell.
+    @discardableResult
+    mutating func put(_ counter: Counter?, as id: BucketID, of account: BucketID, into open: inout CustomerCells.Open)
+        -> Bool
+    {
         let holder: BucketID? = open.shape.counterID(in: account)
         if let counter, holder == id || counter.keptUntil > open.shape.counter?.keptUntil ?? 0,
             let unit = CellShape.unit(of: counter, id, in: account)
@@ -90,19 +99,11 @@ struct KeyStore: Sendable {
             if let holder, holder != id { setOtherCounter(holder, to: open.shape.counter(in: open.cell)) }
             if holder != id { setOtherCounter(id, to: nil) }
             open.shape.put(counter, per: unit, into: &open.cell)
-        } else {
-            setOtherCounter(id, to: counter)
-            guard holder == id else { return }
-            open.shape.removeCounter()
+            return true
         }
-        customers.store(open, as: account)
-    }
-
-    /// Counts tokens in one of the ``otherCounters``.
-    mutating func add(_ tokens: Int64, toOtherCounter id: BucketID) {
-        var counter: Counter = otherCounters[id]!
-        counter.used = (Amount(counter.used) + tokens).value
-        otherCounters.set(id, to: counter)
+        setOtherCounter(id, to: counter)
+        if holder == id { open.shape.removeCounter() }
+        return holder == id
     }
 
     private mutating func setOtherCounter(_ id: BucketID, to counter: Counter?) {

@@ -1,7 +1,7 @@
-import MillraceLimiterCore
+package import MillraceLimiterCore
 
 /// What one call has taken of one key, so that an undo can take it back.
-package struct Receipt: Sendable, BitwiseCopyable {
+package struct Receipt: Equatable, Sendable, BitwiseCopyable {
     /// When it was counted. That tells its windows, and names its turn.
     package var time: Int64
     /// 0 if no quota has counted the call.
@@ -19,7 +19,8 @@ package struct Receipt: Sendable, BitwiseCopyable {
     /// Whether its credits may have paid in this counter. Plans may differ in their longest periods.
     func mayHavePaid(in counter: BucketID) -> Bool { payer == 0 || payer == Receipt.name(of: counter) }
 
-    private static func name(of counter: BucketID) -> UInt16 { max(1, UInt16(counter.high >> 48)) }
+    /// See ``payer``.
+    package static func name(of counter: BucketID) -> UInt16 { max(1, UInt16(counter.high >> 48)) }
 
     /// Adds one of the key's permits.
     package mutating func add(_ ruling: borrowing Ruling, at now: borrowing Moment) {

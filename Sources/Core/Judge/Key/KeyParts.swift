@@ -66,11 +66,6 @@ package struct StoredTerms: Sendable {
         (self.terms, self.rule, self.hasHadCredits) = (terms, rule, hasHadCredits)
     }
 
-    /// Whether they have at most a start day and a time zone.
-    package var isOnlyCalendar: Bool {
-        !hasHadCredits && terms.credits == 0 && terms.quotas.isEmpty && terms.cap == nil
-    }
-
     /// Adds credits, or spends some if the number is negative. Returns those that have paid what was ``owed``.
     mutating func addCredits(_ tokens: Int64) -> Int64 {
         let paid: Int64 = min(owed, max(0, tokens))

@@ -31,7 +31,9 @@ package struct Bookkeeper {
         var counter: Counter = isSame ? window.counter : dated(window.counter, by: terms, of: customer, in: &account)
         if !isSame { keep(displacedBy: window, of: customer, in: &account) }
         if let customer, !now.semantics.keepsNoNames {
-            let stamp: UInt64 = window.stamp(requested: customer.plan)
+            let stamp: UInt64 = terms.stamp(
+                of: window.counter, requested: customer.plan, fromCredits: window.fromCredits,
+                isMarked: window.exempt > 0 && now.semantics.stampsExemptTokens)
             let isOutdated: Bool = counter.stamp != stamp || !isSame
             if isOutdated { counter.stamp = name(&account, as: customer, usedUntil: counter.keptUntil) ? stamp : 0 }
             if let slide = window.slide {
@@ -76,11 +78,7 @@ package struct Bookkeeper {
             account[counter: terms.id].told?.limit = limit
         }
         account[counter: terms.id].ownBill = bill
-        if terms.isFixed, terms.credits == nil, counter.granted == 0, bill.previous.granted == 0,
-            bill.current.hasRoundDates, counter.previousUsed == 0 || bill.previous.hasRoundDates
-        {
-            account.effects.append(.shareBill(bill, of: counter, terms.id))
-        }
+        if terms.mayShare(bill, of: counter) { account.effects.append(.shareBill(bill, of: counter, terms.id)) }
         if terms.plan != .none { account.effects.append(.namePlan(terms.plan)) }
     }
 
@@ -88,12 +86,12 @@ package struct Bookkeeper {
     private func dated(_ new: Counter, by terms: CounterTerms, of customer: Customer?, in account: inout Account)
         -> Counter
     {
-        var counter: Counter = terms.stored(new, keepsEnds: !now.semantics.movesWindowEnds)
-        guard !now.semantics.keepsOneWindow, let period = terms.period, !period.isSliding, let policy = account.policy,
-            let span = account.policy(policy, keeping: counter.end, as: customer?.key).span(ofCounter: period.counter)
-        else { return counter }
-        counter.keptUntil = max(counter.keptUntil, UInt32(keeping: counter.end, for: span))
-        return counter
+        let keepsEnds: Bool = !now.semantics.movesWindowEnds
+        guard !now.semantics.keepsOneWindow, terms.period?.isSliding == false, let policy = account.policy else {
+            return terms.stored(new, keepsEnds: keepsEnds)
+        }
+        return terms.stored(
+            new, keepsEnds: keepsEnds, keptBy: account.policy(policy, keeping: new.end, as: customer?.key))
     }
 
     /// Removes a counter. Its ended windows stay.

@@ -146,6 +146,31 @@ package struct CounterTerms {
         return counter
     }
 
+    /// The same for a rule's counter, which stays for as long as `policy` keeps its windows.
+    func stored(_ new: Counter, keepsEnds: Bool = true, keptBy policy: AccountPolicy) -> Counter {
+        var counter: Counter = stored(new, keepsEnds: keepsEnds)
+        guard let span = period.flatMap({ policy.span(ofCounter: $0.counter) }) else { return counter }
+        counter.keptUntil = max(counter.keptUntil, UInt32(keeping: counter.end, for: span))
+        return counter
+    }
+
+    /// A hash of what a counter's bill and its key's name say. It is even, and never 0. For `isMarked`, see
+    /// ``Semantics/stampsExemptTokens``.
+    func stamp(of counter: Counter, requested: PlanID?, fromCredits: Int64, isMarked: Bool = false) -> UInt64 {
+        var state = SipState((plan.rawValue, requested?.rawValue ?? .max))
+        state.absorb(UInt64(limit(of: counter) ?? .max))
+        state.absorb(UInt64(fromCredits))
+        state.absorb(UInt64(counter.end) &+ (period?.counter ?? 0))
+        if isFree || isMarked { state.absorb(UInt64(isFree ? 1 : 2)) }
+        return state.finish64(rounds: 2) & ~1 | 2
+    }
+
+    /// Whether a counter's bill is an ordinary one, which other keys of its plan may have too.
+    func mayShare(_ bill: Bill, of counter: Counter) -> Bool {
+        isFixed && credits == nil && counter.granted == 0 && bill.previous.granted == 0 && bill.current.hasRoundDates
+            && (counter.previousUsed == 0 || bill.previous.hasRoundDates)
+    }
+
     /// The counter of the window that `time` lies in, and whether that is open already.
     package func current(_ known: Counter?, at time: Int64, keepsEnds: Bool) -> (counter: Counter, isOpen: Bool) {
         var known: Counter? = known

@@ -41,9 +41,6 @@ package struct Window: Sendable {
     /// Whether it is an open window of a rule, and so on a bill.
     var hasRows: Bool { isOpen && slide == nil && !terms.limit.isOfCaller }
 
-    /// Whether all that it has counted is included in its quota.
-    package var isPlain: Bool { exempt == 0 && overage == 0 && forgiven == 0 }
-
     /// The usage that its quota and its notices go by.
     var counted: Int64 { max(0, counter.used - exempt) }
 
@@ -81,17 +78,6 @@ package struct Window: Sendable {
         (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide?.usage)
         (known.exempt, known.overage) = (exempt, overageStanding)
         return known
-    }
-
-    /// A hash of what its bill and its name say. It is even, and never 0.
-    func stamp(requested: PlanID?) -> UInt64 {
-        var state = SipState((terms.plan.rawValue, requested?.rawValue ?? .max))
-        state.absorb(UInt64(limit ?? .max))
-        state.absorb(UInt64(fromCredits))
-        state.absorb(UInt64(counter.end) &+ (terms.period?.counter ?? 0))
-        // Precedents know nothing of rows, so a key with exempt or forgiven tokens must not look like the others.
-        if terms.isFree || exempt > 0 || forgiven > 0 { state.absorb(UInt64(terms.isFree ? 1 : 2)) }
-        return state.finish64(rounds: 2) & ~1 | 2
     }
 
     /// Counts tokens. Returns how many of them credits have paid for.

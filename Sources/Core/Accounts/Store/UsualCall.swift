@@ -1,0 +1,222 @@
+import MillraceBasics
+import MillraceJudge
+import MillraceLimiterCore
+import MillraceTables
+
+/// A call that a ``Precedent`` admits, with all that it is about to change.
+struct UsualCall {
+    private let precedent: Precedent
+    /// The key's cell with its name and its rate after the call, and its counter before the call.
+    private var key: CustomerCells.Open
+    /// False until a new key's cell is stored.
+    private let hasCell: Bool
+    /// The ``RateCell/tat`` and the credits before the call.
+    private let oldTat: Int64
+    private let oldCredits: Int64
+    /// One for each of the precedent's quotas.
+    private(set) var counts = ShortList<UsualCount>()
+    /// The credits that it spends.
+    private(set) var paid: Int64 = 0
+    /// Whether one of its counters needs a place in the memory budget.
+    private(set) var isNewKey: Bool = false
+    /// The end of the last window that it opens for an address. See ``Account/Effect/keepBriefly(until:)``.
+    private var briefUntil: Int64?
+    /// The window that the rule's journal explains, with its place among the counts; nil without a journal.
+    private var explained: (place: Int, window: Bill.Window)?
+    /// The identity under which the call will be remembered; nil if it has no idempotency key.
+    private let identity: BucketID?
+
+    // MARK: Deciding
+
+    /// Nil if the request needs the judge. `own` are the terms of its key.
+    init?(
+        _ request: borrowing AccountRequest, as identity: BucketID?, by precedent: Precedent, for usual: Precedent.Case,
+        with own: StoredTerms?, in store: AccountStore, at now: Moment
+    ) {
+        let stored: CustomerCells.Open? = store.keys.customers[request.account]
+        let extras = UsualQuota.Extras(own)
+        self.precedent = precedent
+        self.identity = identity
+        key = stored ?? (CustomerCell(shape: 0), CellShape())
+        hasCell = stored != nil
+        oldTat = key.shape.rate == nil ? 0 : key.cell.tat
+        oldCredits = extras.credits
+        guard !hasCell || key.shape.name?.rule == usual.rule, takeRate(for: request, in: store, at: now.clock) else {
+            return nil
+        }
+        let isNamed: Bool = key.shape.name.map { !now.clock.isPast(max($0.heldUntil, key.cell.usedUntil)) } ?? false
+        let splits: SplitWindows? = store.splits.cells[request.account]
+        let needsBills: Bool = own?.hasHadCredits == true || splits != nil
+        let all: [UsualQuota] = precedent.quotas
+        let quotas: Span<UsualQuota> = all.span
+        for i in quotas.indices {
+            let id: BucketID = CounterTerms.id(ofCounter: quotas[i].counter, in: request.account)
+            let hasLine: Bool = quotas[i].counter == precedent.policy.journal
+            var bill: Bill?
+            let count: UsualCount?
+            // The first line of a window may need a break before it, unless the key is new.
+            if let counter = store.keys.counter(id, of: request.account, in: stored), now.time < counter.end {
+                guard isNamed, counter.used > 0 || !hasLine else { return nil }
+                if needsBills || hasLine { bill = store.details.bill(of: counter, id, at: now.clock) }
+                count = quotas[i].count(request.cost, in: counter, billed: bill, splits: splits, extras, at: now)
+            } else {
+                guard isNamed ? !hasLine : request.hasOwnName(in: usual.rule, at: now) else { return nil }
+                let ended: Tally = store.tally(id, of: request.account, in: stored, at: now.clock)
+                count = open(quotas[i], after: ended, for: request, at: now)
+                bill = count?.newBill
+            }
+            guard let count else { return nil }
+            if hasLine {
+                guard let bill, quotas[i].isDated(count.counter, by: bill) else { return nil }
+                explained = (i, bill.current)
+            }
+            if count.newBill != nil {
+                // Earlier formats have left the limit of a notice on the bill.
+                guard store.told[id]?.limit != 0 else { return nil }
+                let isHeld: Bool = usual.stored != nil || usual.terms != .none || store.planEnds[request.account] != nil
+                key.shape.name = CellShape.Name(rule: usual.rule, plan: usual.requested, heldUntil: isHeld ? .max : 0)
+                key.cell.usedUntil = max(key.cell.usedUntil, count.counter.keptUntil)
+            }
+            paid += count.paid
+            counts.append(count)
+        }
+    }
+
+    /// Takes the call's tokens from the key's bucket. Returns false unless that has them, and has the plan's rate.
+    private mutating func takeRate(
+        for request: borrowing AccountRequest, in store: AccountStore, at clock: ClusterClock
+    )
+        -> Bool
+    {
+        guard let rate = precedent.rate else { return true }
+        guard key.shape.rate.map({ $0 == rate.cell }) ?? !store.keys.otherRates.contains(request.account),
+            let tat = rate.tat(oldTat, after: request.cost, by: request.terms!.priority, at: clock)
+        else { return false }
+        if key.shape.rate == nil { key.shape.put(rate.cell, into: &key.cell) }
+        key.cell.tat = tat
+        return true
+    }
+
+    private mutating func open(
+        _ quota: UsualQuota, after tally: Tally, for request: borrowing AccountRequest, at now: Moment
+    ) -> UsualCount? {
+        guard let name = request.key, tally.counter != nil || request.mayOpen else { return nil }
+        let visitor: VisitorKey? = precedent.policy.ofVisitors == nil ? nil : VisitorKey(name)
+        let policy: AccountPolicy = visitor == nil ? precedent.policy : precedent.policy.ofVisitors!
+        guard let count = quota.open(for: request.cost, after: tally, keptBy: policy, at: now) else { return nil }
+        if tally.counter == nil { isNewKey = true }
+        if visitor == .address { briefUntil = max(briefUntil ?? 0, count.counter.end) }
+        return count
+    }
+
+    // MARK: What it comes to
+
+    func answer(to request: borrowing AccountRequest, at clock: ClusterClock) -> AccountAnswer {
+        var answer: AccountAnswer = precedent.answer
+        var end: Int64 = .max
+        var left: Int64 = .max
+        var countsRefused: Bool = false
+        for i in counts.indices {
+            let count: UsualCount = counts[i]
+            if i < answer.windows.count {
+                count.describe(in: &answer, at: i)
+                left = min(left, count.left)
+            }
+            end = min(end, count.counter.end)
+            if precedent.quotas[i].countsRefused { countsRefused = true }
+        }
+        answer.time = clock.time
+        answer.counted = request.cost
+        answer.firstResult = 0
+        answer.life = Examiner.life(until: end, at: clock.time)
+        answer.allowsRefusals = precedent.policy.blockFor == nil && !(countsRefused && left > 0)
+        answer.rate?.usage = max(0, oldTat - clock.refill.time)
+        return answer
+    }
+
+    func receipt(for request: borrowing AccountRequest, at time: Int64) -> Receipt {
+        var receipt = Receipt(time: time, tokens: request.cost, credits: paid)
+        receipt.plan = precedent.plan.id.number
+        if paid > 0, let payer = counts.indices.first(where: { counts[$0].paid > 0 }) {
+            receipt.payer = Receipt.name(of: counterID(payer, of: request))
+        }
+        return receipt
+    }
+
+    /// Its line in the journal; nil if its rule has none.
+    func line(of request: borrowing AccountRequest, _ books: Books) -> JournalLine? {
+        guard let (place, window) = explained else { return nil }
+        let count: UsualCount = counts[place]
+        var line = JournalLine(.call, at: books.now.time, rule: precedent.policy.name)
+        line.keyBytes = hasCell ? books.store.keys.customers.names[key.cell.key] : request.key
+        line.note = request.note
+        line.figures = JournalLine.Figures(
+            window: window.start, tokens: request.cost,
+            usedAfter: count.counterAfter.used, credits: -paid, creditsAfter: oldCredits - paid,
+            plan: precedent.plan.name)
+        return line
+    }
+
+    private func counterID(_ place: Int, of request: borrowing AccountRequest) -> BucketID {
+        CounterTerms.id(ofCounter: precedent.quotas[place].counter, in: request.account)
+    }
+
+    // MARK: Counting
+
+    /// Counts the call.
+    func admit(_ request: borrowing AccountRequest, _ books: inout Books, _ calls: inout CallMemory) {
+        if let line = line(of: request, books) { books.journal.add(line, of: request.account) }
+        save(for: request, in: &books.store, at: books.now.clock)
+        if let briefUntil { books.keepBriefly(request.limits.rule!, until: briefUntil) }
+        if let call = request.id, let identity {
+            calls.remember(
+                call, as: identity, under: precedent.policy, result: 0,
+                receipt: receipt(for: request, at: books.now.time), at: books.now)
+        }
+        if precedent.policy.bookkeeping.hasNotices, mayBeDueNotice(request, books) {
+            books.notify(request.account, spending: request.cost)
+        }
+    }
+
+    private func save(for request: borrowing AccountRequest, in store: inout AccountStore, at clock: ClusterClock) {
+        var open: CustomerCells.Open = key
+        for i in counts.indices {
+            let (count, id): (UsualCount, BucketID) = (counts[i], counterID(i, of: request))
+            let counter: Counter = count.counterAfter
+            store.keys.put(counter, as: id, of: request.account, into: &open)
+            guard let bill = count.newBill else { continue }
+            let isShared: Bool = count.mayShareBill && store.details.share(bill, of: counter, at: clock)
+            store.details.bills.set(id, to: isShared ? nil : bill)
+            if precedent.plan.id != .none { store.details.name(precedent.plan.id, in: precedent.policy) }
+        }
+        if hasCell {
+            store.keys.customers.store(open, as: request.account)
+        } else {
+            store.keys.customers.add(open, as: request.account, key: request.key!)
+        }
+        guard paid > 0, var own = store.details.terms[request.account] else { return }
+        own.terms.credits -= paid
+        store.details.store(own, as: request.account)
+    }
+
+    /// False if the ``Notifier`` would find nothing to do after the call. It would have to load the whole key.
+    private func mayBeDueNotice(_ request: borrowing AccountRequest, _ books: Books) -> Bool {
+        let shares: [Int] = precedent.policy.bookkeeping.notifyAt
+        for i in counts.indices
+        where counts[i].mayBeDueNotice(at: shares, told: { books.store.told[counterID(i, of: request)] }) {
+            return true
+        }
+        let levels: [Int64] = precedent.policy.bookkeeping.notifyAtCredits
+        guard !levels.isEmpty, let own = books.store.details.terms[request.account] else { return false }
+        // It tells of a level that the credits have reached, and arms those that they have risen above.
+        return own.hasHadCredits && levels.contains { $0 < own.armedBelow && own.terms.credits <= $0 }
+            || own.terms.credits > own.armedBelow - books.holds.credits(of: request.account)
+    }
+}
+
+extension AccountRequest {
+    /// Whether it has the name of its account. An embedded client could send any key with any account.
+    fileprivate func hasOwnName(in rule: UInt64, at now: Moment) -> Bool {
+        key?.withBytes { now.account(of: $0.bytes, rule: rule) } == account
+    }
+}
