@@ -97,6 +97,8 @@ package struct Semantics: Equatable, Sendable {
     package var lacksUndo: Bool = false
     /// Tokens from before a reset come back to its window once that has ended.
     package var forgetsResets: Bool = false
+    /// A commit whose row its rule has dropped is told that the row is final.
+    package var callsDroppedRowsFinal: Bool = false
 
     // MARK: Keys
 

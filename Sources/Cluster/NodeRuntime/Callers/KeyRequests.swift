@@ -79,7 +79,10 @@ struct KeyRequests: ~Copyable {
             let rate = directory?.anyRate(for: request, state: state) ?? directory?.wholeBucket(of: request),
             let account = directory?.account(of: rate, key: request.items[0].key)
         {
-            var recall = AccountRequest(account: account.id, limits: account.accountLimits, cost: 0, count: 1)
+            // The log judges nothing under a deleted rule, whose keys can still be erased.
+            let isDeleted: Bool = directory?.wholeBucket(of: request) == nil
+            let limits: AccountLimits = isDeleted ? .ownRate(0, rate.terms) : account.accountLimits
+            var recall = AccountRequest(account: account.id, limits: limits, cost: 0, count: 1)
             id.use = .check
             (recall.id, recall.needsLog) = (id, true)
             return .submit(.request(recall), for: number)

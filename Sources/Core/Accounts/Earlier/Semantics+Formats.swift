@@ -35,6 +35,7 @@ extension Semantics {
             ignoresMarks = true
             sharesQuotasAcrossPeriods = true
             chargesLateCommitsNow = true
+            callsDroppedRowsFinal = true
             stampsExemptTokens = true
         }
     }

@@ -214,16 +214,28 @@ package struct Returns {
             let terms: CounterTerms? = present.first { $0.id == id }
             var isKept: Bool = terms?.period?.isSliding == false
             let own: Credits = .upTo(i == 0 ? credits : 0)
-            if case .freed(let had) = putBack(tokens, to: id, terms, own, &account) {
+            switch putBack(tokens, to: id, terms, own, &account) {
+            case .freed(let had):
                 // Other tokens that came back to the window may have freed these credits already.
                 if i == 0 { (credits, offBill) = (had, had) } else { account.addCredits(had) }
                 isKept = false
+            case .gone: if let terms, wasDropped(part.time, terms, account) { isKept = false }
+            case .final: break
             }
             if terms?.tokens != nil { (isLate, isBack) = (isLate || isKept, isBack || !isKept) }
         }
         account.addCredits(credits)
         account.newCredits += credits - offBill
         return (isLate && !isBack ? credits : rest, isLate)
+    }
+
+    /// Whether the window of this time, which the key lacks, would still take tokens back and be kept. Then a change of
+    /// the rule has dropped it, and no bill has its tokens.
+    private func wasDropped(_ time: Int64, _ terms: CounterTerms, _ account: Account) -> Bool {
+        guard !now.semantics.callsDroppedRowsFinal, let period = terms.period, !period.isSliding,
+            let span = account.policy?.span(ofCounter: period.counter)
+        else { return false }
+        return now.time - time < span && !isClosed(terms.end(ofWindowAt: time), terms, to: .upTo(0))
     }
 
     // MARK: One window
