@@ -31,7 +31,8 @@ struct Overages {
     mutating func note(_ change: Model.Change) {
         switch change {
         case .quota: return
-        case .grant(let tokens): granted += tokens
+        // A usage that is set takes the credits of open reservations off the row, and they still pay.
+        case .grant(let tokens), .used(let tokens, _): granted += tokens
         // A loaded row may have had a larger quota.
         case .used(let tokens, _, paidBy: .some): granted += tokens
         case .startDay, .startMonth, .timeZone, .replay: isIrregular = true

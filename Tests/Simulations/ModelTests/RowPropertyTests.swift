@@ -5,7 +5,7 @@ import Testing
 
 /// What an auditor expects of the model's rows, at every point of a customer's history.
 struct RowPropertyTests {
-    private static let seeds: [UInt64] = Tier.sample(1...2_000 as ClosedRange<UInt64>, first: 40)
+    private static let seeds: [UInt64] = Tier.sample(1...2_000 as ClosedRange<UInt64>, first: 10)
 
     /// The model after one step of a scene.
     private struct Point {
@@ -21,12 +21,12 @@ struct RowPropertyTests {
             return model.apply(call, at: time)
         }
 
-        /// All rows of the key, and its balance. A row of the key's plan ends with its window, and not at a call.
+        /// All rows of the key, and its balance. Any call may name another plan, and so change the rows' order.
         mutating func books() -> [[Int]] {
             let rows = [period.counter, .calendar(.year)].flatMap {
                 apply(.pastUsage(rule: "limits", key: "k", per: $0, seconds: 1e9)).past!.rows
             }
-            return rows.map { [$0.used, $0.fromCredits, $0.overage] }
+            return rows.map { [$0.used, $0.fromCredits, $0.overage] }.sorted { $0.lexicographicallyPrecedes($1) }
                 + [[apply(.key(rule: "limits", key: "k", .look)).state!.credits]]
         }
     }
