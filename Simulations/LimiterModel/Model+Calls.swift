@@ -70,6 +70,7 @@ extension Model {
         /// It has one number for all permits, or one for each.
         case commit(id: Int, actual: [Int])
         case progress(id: Int, used: [Int])
+        case renew(id: Int)
         case charge([Permit])
         case key(rule: String, key: String, plan: String? = nil, Change)
         /// A rate and a counter that the caller brings.
@@ -117,7 +118,7 @@ extension Model {
         /// The number of the reservation that it needs.
         package var reservation: Int? {
             switch plain {
-            case .commit(let id, _), .progress(let id, _): id
+            case .commit(let id, _), .progress(let id, _), .renew(let id): id
             default: nil
             }
         }

@@ -69,7 +69,9 @@ extension Model.Call {
         case .put(let rule): rule.needsLog
         case .acquire(let permits, _), .charge(let permits): permits.count > 1
         case .reserve, .once: !permits.isEmpty
-        case .delete, .commit, .progress, .undo, .key, .throttle, .count, .usage, .pastUsage, .notices, .journal: false
+        case .delete, .commit, .progress, .renew, .undo, .key, .throttle, .count, .usage, .pastUsage, .notices,
+            .journal:
+            false
         }
     }
 }

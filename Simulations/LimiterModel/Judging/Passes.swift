@@ -47,6 +47,13 @@ struct Passes {
         passes[at].tokens = tokens
     }
 
+    /// Notes that a reservation may hold its tokens until this time.
+    mutating func hold(_ ticket: Witness.Ticket, until time: Double) {
+        for i in passes.indices where passes[i].ticket == ticket {
+            passes[i].heldUntil = max(passes[i].heldUntil, time)
+        }
+    }
+
     mutating func undo(_ id: String, at time: Double) {
         for i in passes.indices where passes[i].id == id && time < passes[i].heldUntil { passes[i].tokens = 0 }
     }

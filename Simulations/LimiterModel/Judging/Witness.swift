@@ -27,8 +27,8 @@ struct Witness {
     private var keys: [Model.Name: Key] = [:]
     /// The open reservations that bill their progress, with the highest that was confirmed for each permit.
     private var streams: [Int: (deadline: Double, used: [Int])] = [:]
-    /// The permits of all reservations, and when each expires.
-    private var reserved: [Int: (deadline: Double, permits: [Model.Permit])] = [:]
+    /// The permits of all reservations, when each was made, and when it expires unless it is renewed.
+    private var reserved: [Int: (start: Double, deadline: Double, permits: [Model.Permit])] = [:]
     /// How far a call's time may be from the one that the witness is told, in seconds.
     private let precision: Double
 
@@ -112,10 +112,21 @@ struct Witness {
 
     /// A commit after the expiry may charge tokens.
     private mutating func noteLateCommit(_ call: Model.Call, at moment: ClosedRange<Double>) {
-        guard case .commit(let id, _) = call.plain, let (deadline, permits) = reserved[id],
+        guard case .commit(let id, _) = call.plain, let (_, deadline, permits) = reserved[id],
             deadline <= moment.upperBound
         else { return }
         for permit in permits { keys[permit.name]?.spending.mayPay(permit.cost, underOneOf: []) }
+    }
+
+    /// Any renewal may have kept the tokens for a minute, and a confirmed one has done so.
+    private mutating func noteRenewal(of id: Int, isConfirmed: Bool, at moment: ClosedRange<Double>) {
+        guard let (start, _, permits) = reserved[id] else { return }
+        for (index, permit) in permits.enumerated() {
+            keys[permit.name]?.passes.hold(
+                .reservation(id, permit: index), until: moment.upperBound + Model.renewedLife)
+        }
+        guard isConfirmed, let old = streams[id]?.deadline else { return }
+        streams[id]!.deadline = max(old, min(moment.lowerBound + Model.renewedLife, start + Model.longestRenewedLife))
     }
 
     /// An undo gives a rate only the tokens of a reservation, or of a turn that still waits.
@@ -158,7 +169,8 @@ struct Witness {
             let later: [Model.Limits] = key.plans.count > 1 ? self.limits(of: permit.name, plan: nil) : []
             keys[permit.name]!.passes.mayDrain(underOneOf: limits + later)
         }
-        if case .reserve(let id, let permits, let life, _) = call.plain { reserved[id] = (time + life, permits) }
+        if case .reserve(let id, let permits, let life, _) = call.plain { reserved[id] = (time, time + life, permits) }
+        if case .renew(let id) = call { noteRenewal(of: id, isConfirmed: answer?.status == .ok, at: moment) }
         guard let answer, answer.status == .ok else { return }
         switch call.plain {
         case .put(let rule): put(rule)

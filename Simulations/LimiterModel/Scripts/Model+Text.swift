@@ -153,6 +153,7 @@ extension Model.Call: CustomStringConvertible {
             let onExpiry: String = billsProgress ? "" : #","onExpiry":"all""#
             return #"ID\#(id) = POST /v1/reserve {\#(permits.fields),"ttlMs":\#(Int(life * 1_000))\#(onExpiry)}"#
         case .commit(let id, let actual): return #"POST /v1/reserve/ID\#(id)/commit {"actual":\#(actual.json)}"#
+        case .renew(let id): return "POST /v1/reserve/ID\(id)/renew"
         case .progress(let id, let used): return #"POST /v1/reserve/ID\#(id)/progress {"used":\#(used.json)}"#
         case .once(let id, let call, let attempt):
             return "\(call) with Idempotency-Key: \(id)" + (attempt.map { ", Millrace-Attempt: \($0)" } ?? "")

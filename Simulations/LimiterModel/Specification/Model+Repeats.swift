@@ -118,7 +118,7 @@ extension Model {
         case .key(let rule, let key, _, _): [Name(rule: rule, key: key)]
         case .throttle(let key, _, _): [Name(rule: "", key: key)]
         case .once(_, let call, _), .undo(_, let call, _): names(of: call)
-        case .put, .delete, .commit, .progress, .count, .usage, .pastUsage, .notices, .journal: []
+        case .put, .delete, .commit, .progress, .renew, .count, .usage, .pastUsage, .notices, .journal: []
         }
     }
 }
@@ -133,7 +133,7 @@ extension Model.Call {
         case .charge: .charge(bare)
         case .key(let rule, let key, _, let change): .key(rule: rule, key: key, change)
         case .commit: self
-        case .put, .delete, .progress, .throttle, .count, .usage, .pastUsage, .notices, .journal, .once, .undo:
+        case .put, .delete, .progress, .renew, .throttle, .count, .usage, .pastUsage, .notices, .journal, .once, .undo:
             preconditionFailure("\(self) takes no id")
         }
     }

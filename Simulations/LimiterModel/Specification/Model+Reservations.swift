@@ -77,7 +77,7 @@ extension Model {
     }
 
     /// A caller that comes too late learns what was billed, so that it can charge the rest.
-    private func notOpen(_ id: Int) -> Answer {
+    func notOpen(_ id: Int) -> Answer {
         var answer = Answer(.invalid)
         answer.progress = pastReservations[id]?.billed
         return answer

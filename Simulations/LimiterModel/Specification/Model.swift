@@ -129,6 +129,7 @@ package struct Model {
             return take(permits, isCritical: false, reserving: (id, life))
         case .commit(let id, let actual): return commit(id, actual: actual)
         case .progress(let id, let used): return report(used, of: id)
+        case .renew(let id): return renew(id)
         case .once(let id, let call, let attempt): return apply(call, once: id, by: attempt)
         case .undo(let id, let call, let attempt): return undo(call, id: id, by: attempt)
         case .journal(let rule): return journal(of: rule)

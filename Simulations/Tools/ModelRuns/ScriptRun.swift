@@ -57,7 +57,7 @@ extension ScriptRun {
             return pastUsage(of: key, rule: rule, per: per, since: now - seconds, at: node)
         case .notices(let rule): return notices(of: rule, at: node)
         case .journal(let rule): return reader.read(rule, from: self, at: node)
-        case .acquire, .reserve, .commit, .progress, .charge, .throttle, .count, .once, .undo: return nil
+        case .acquire, .reserve, .commit, .progress, .renew, .charge, .throttle, .count, .once, .undo: return nil
         }
     }
 
@@ -109,6 +109,7 @@ extension ScriptRun {
             return Call(reserving: permits, id: UInt64(id), life: Int64(life * 1e9)).billingProgress(billsProgress)
         case .commit(let id, let actual): return Call(ending: UInt64(id), actual: ActualCosts(actual))
         case .progress(let id, let used): return Call(progressOf: UInt64(id), used: ActualCosts(used))
+        case .renew(let id): return Call(renewing: UInt64(id))
         case .undo(let id, let undone, let attempt):
             let permits = try undone.permits.map { one throws(Rejection) in
                 try self.permit(one, .normal, isForRepeats: true, in: directory)

@@ -73,6 +73,7 @@ test("what cannot have counted is not undone, nor is a charge", async (t) => {
   const { client, node, undos } = await setUp(t, () => busy);
   await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100, cost: 0 }), Unavailable);
   await assert.rejects(client.charge("api", "ann", 5, { timeoutMs: 100 }), Unavailable);
+  node.answer = () => allowed({ charged: 5 });
   assert.deepEqual(await undos(), []);
   assert.ok(node.calls.every((call) => call.body.cost === 0 || !call.headers["millrace-attempt"]));
 });
@@ -124,7 +125,7 @@ test("10,000 undos can wait, one of them probes, and the next is dropped with a 
   for (let i = 0; i < 100; i++) await Promise.all(requests.map(visit));
   assert.equal(warn.mock.callCount(), 0);
   await visit(requests[0]);
-  assert.match(warn.mock.calls[0].arguments[0], /10000 undos wait/);
+  assert.match(warn.mock.calls[0].arguments[0], /10000 undos, commits and charges wait/);
   assert.equal(await client.close({ timeoutMs: 100 }), 10_000);
   assert.match(warn.mock.calls[1].arguments[0], /no node has confirmed 10000/);
   assert.ok(probes < 100, `${probes} probes`);
@@ -169,7 +170,7 @@ test("a refused flood displaces no other undo", async (t) => {
   node.headers = { Server: "nginx" };
   const client = new Client(node.address, { exactlyOnce: true, maxInFlight: 20_000 });
   await Promise.all(Array.from({ length: 10_001 }, () => client.acquire("api", "flood")));
-  assert.match(warn.mock.calls[0].arguments[0], /10000 undos wait/);
+  assert.match(warn.mock.calls[0].arguments[0], /10000 undos, commits and charges wait/);
   await (await client.acquire("llm", "ann")).undo({ timeoutMs: 100 });
   assert.equal(await client.close({ timeoutMs: 100 }), 10_001);
   [answerToUndo, node.calls.length] = [undone, 0];

@@ -26,6 +26,7 @@ extension Model.Call {
         case .reserve(let id, let permits, let life, let billsProgress):
             return .reserve(id: own(id), permits.map(own), life: life, billsProgress: billsProgress)
         case .progress(let id, let used): return .progress(id: own(id), used: used)
+        case .renew(let id): return .renew(id: own(id))
         case .commit(let id, let actual): return .commit(id: own(id), actual: actual)
         case .charge(let permits): return .charge(permits.map(own))
         case .key(let rule, let key, let plan, let change): return .key(rule: own(rule), key: key, plan: plan, change)

@@ -112,7 +112,7 @@ final class ClientInterface: ModelInterface {
                 preconditionFailure("the client has no call for \(call)")
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
-        case .put, .delete, .progress, .undo, .throttle, .count, .usage, .pastUsage, .notices, .journal:
+        case .put, .delete, .progress, .renew, .undo, .throttle, .count, .usage, .pastUsage, .notices, .journal:
             preconditionFailure("the client has no call for \(call)")
         }
         return Model.Answer(.ok)

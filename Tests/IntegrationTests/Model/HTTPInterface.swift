@@ -15,7 +15,7 @@ final class HTTPInterface: ModelInterface {
         switch call {
         case .put, .delete, .acquire, .reserve, .charge, .key, .usage, .pastUsage, .notices, .undo: true
         case .once(_, let call, _): canMake(call)
-        case .commit(let id, _), .progress(let id, _): reservations.withLock { $0[id] != nil }
+        case .commit(let id, _), .progress(let id, _), .renew(let id): reservations.withLock { $0[id] != nil }
         case .throttle, .count, .journal: false
         }
     }
@@ -108,6 +108,7 @@ final class HTTPInterface: ModelInterface {
         case .undo(_, let undone, _): return ("POST /v1/undo", "{\(undone.permits.fields)}")
         case .progress(let id, let used):
             return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/progress", #"{"used":\#(used.json)}"#)
+        case .renew(let id): return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/renew", nil)
         case .commit(let id, let actual):
             return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/commit", #"{"actual":\#(actual.json)}"#)
         default:
