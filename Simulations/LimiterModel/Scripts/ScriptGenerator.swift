@@ -50,7 +50,7 @@ package struct ScriptGenerator {
             : chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit()
         let all: [ScriptStep] = start + end + returns() + (chance(40) ? jobs() : []) + (chance(40) ? month() : [])
         return perhapsLending(all) + (chance(40) ? automaticCalls() : []) + (chance(30) ? contract() : [])
-            + (chance(40) ? changingLimits() : []) + (chance(30) ? renewals() : [])
+            + (chance(40) ? changingLimits() : []) + (chance(40) ? trials() : []) + (chance(30) ? renewals() : [])
     }
 
     /// In half of the scripts, the rules lend their tokens although they bill them.

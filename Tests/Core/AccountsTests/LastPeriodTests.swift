@@ -24,7 +24,7 @@ struct LastPeriodTests {
     @Test(arguments: [1, 10, 28, 31], [1, 2, 28] as [Int64])
     func aMonthlyJobGetsEachWindowOnce(startDay: Int, dayOfJob: Int64) {
         let log = RateLog(shop())
-        log.ledger.writesSnapshots = false
+        log.snapshotInterval = 16
         log.edit(.plan("max"), .startDay(startDay))
         var billed: [Int64] = []
         for month in 1...5 {

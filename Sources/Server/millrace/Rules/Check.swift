@@ -45,7 +45,8 @@ struct Check: AsyncParsableCommand {
             guard !names.isEmpty else { return }
             let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: names, alreadyRead: read) }
             // As at a node, the rules that domains become are not among those changes.
-            let written: [Rule] = set.parts.flatMap { if case .rules(let rules) = $0 { rules } else { [] } }
+            var written: [Rule] = []
+            for case .rules(let rules) in set.parts { written += rules }
             if let refusal = IneffectiveRules.refusal(of: written.map { .put($0) }, to: []) {
                 throw StartFailure(.configuration, "\(names.joined(separator: ", ")): \(refusal)")
             }
