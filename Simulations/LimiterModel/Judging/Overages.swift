@@ -31,10 +31,9 @@ struct Overages {
     mutating func note(_ change: Model.Change) {
         switch change {
         case .quota: return
-        // A usage that is set takes the credits of open reservations off the row, and they still pay.
-        case .grant(let tokens), .used(let tokens, _): granted += tokens
-        // A loaded row may have had a larger quota.
-        case .used(let tokens, _, paidBy: .some): granted += tokens
+        // A usage that is set takes the credits of open reservations off the row, and they still pay. A loaded row
+        // may also have had a larger quota.
+        case .grant(let tokens), .used(let tokens, _, _): granted += tokens
         case .startDay, .startMonth, .timeZone, .replay: isIrregular = true
         default: break
         }
