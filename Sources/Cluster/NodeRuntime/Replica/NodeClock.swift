@@ -26,7 +26,7 @@ struct NodeClock: ~Copyable {
     // MARK: Events
 
     /// Takes what this machine's wall clock shows at `now`.
-    mutating func read(_ wall: Int64, clusterTime: Int64, now: ClockTime) {
+    mutating func read(_ wall: Int64, clusterTime: Int64, hasLeader: Bool, now: ClockTime) {
         let bounded: Int64 = min(max(0, wall), Period.latestTime)
         lastReading = (bounded, now)
         // If the cluster has followed, it was no leap after all. And a process that has started during a leap must
@@ -37,6 +37,7 @@ struct NodeClock: ~Copyable {
         }
         leapWatch.read(wall, now: now)
         wallClocks.heard(wall, leap: leapWatch.leap, from: node, now: now)
+        wallClocks.tick(hasLeader: hasLeader, now: now)
     }
 
     /// Reads the clocks that travel with Raft's messages. Call it before Raft takes the message.

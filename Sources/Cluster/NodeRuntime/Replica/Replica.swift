@@ -142,7 +142,7 @@ struct Replica: ~Copyable {
     mutating func rest(isIdle: Bool) -> Int { idling.note(isIdle: isIdle, at: ticks) }
 
     mutating func setWallClock(_ wall: Int64, now: ClockTime) {
-        clock.read(wall, clusterTime: state.accounts.clock.time, now: now)
+        clock.read(wall, clusterTime: state.accounts.clock.time, hasLeader: raft.leader != nil, now: now)
     }
 
     mutating func distrustClock(now: ClockTime) { clock.distrust(drift: state.parameters.drift, now: now) }

@@ -17,9 +17,14 @@ package struct WallClocks: Sendable {
     private var believed: [NodeID: Offset] = [:]
     /// No batch in this node's log was stamped after this.
     private var stampedBefore: ClockTime
+    /// From when on steady time stands still, unless this node finds a leader; nil while it has one.
+    private var haltsAt: ClockTime?
 
     /// A reading counts for one or two such periods, in nanoseconds.
     private static let period: Int64 = 1_000_000_000
+    /// For so long, time without a leader counts as steady time, in nanoseconds. That outlasts an election, all loans
+    /// and the deadlines of all batches.
+    private static let longestElection: Int64 = 10_000_000_000
 
     package init(now: ClockTime) { stampedBefore = now }
 
@@ -45,6 +50,14 @@ package struct WallClocks: Sendable {
 
     /// Notes that entries have come from a leader, which may have stamped them just now.
     package mutating func receivedEntries(now: ClockTime) { stampedBefore = now }
+
+    /// Leaves an outage out of the next stamp, as a node that has restarted does. Otherwise a node that lives through
+    /// an outage would let the ids of its calls expire before it can withdraw them. Call it with each tick.
+    package mutating func tick(hasLeader: Bool, now: ClockTime) {
+        let halt: ClockTime = haltsAt ?? now + WallClocks.longestElection
+        haltsAt = hasLeader ? nil : max(halt, now)
+        if !hasLeader, now > halt { stampedBefore = min(now, stampedBefore + (now - halt)) }
+    }
 
     /// This process's clock may have stopped or jumped since `trusted`. The time until then still counts: if the wall
     /// clocks have gone back, nothing else says how long the cluster was idle.
