@@ -13,13 +13,13 @@ extension MillraceClient {
             case reset
             /// Its window's bill is final.
             case final
-            /// It is over an hour old.
+            /// It is over an hour old, or the cluster has forgotten its id.
             case tooLate
         }
 
         /// The call had counted. Its tokens and credits are back.
         case undone
-        /// The cluster knows no such call, and will not count it.
+        /// The call has not counted, and the cluster will not count it.
         case unknown
         /// The call stays on the bill.
         case kept(Reason)
@@ -35,7 +35,7 @@ extension MillraceClient {
         /// Nil unless the request is an invocation with an id, and has passed.
         init?(of request: PendingRequest, told decision: MillraceLimiterCore.Decision, by client: MillraceClient) {
             guard request.attempt != nil, decision.isAllowed else { return nil }
-            self = .call(AdmittedCall(request, by: client))
+            self = .call(AdmittedCall(request, isBilled: !decision.isIsolated, by: client))
         }
 
         var admitted: AdmittedCall? { if case .call(let call) = self { call } else { nil } }
@@ -54,7 +54,7 @@ extension MillraceClient {
             return switch self {
             // A task of its own is not cancelled with the caller's.
             case .call(let call):
-                try await UndoResult(Task { try await call.client.submit(call.reversal.request) }.value)
+                try await call.interpret(UndoResult(Task { try await call.client.submit(call.reversal.request) }.value))
             case .standIn(let undo): undo()
             }
         }

@@ -69,6 +69,14 @@ for (const [name, call] of Object.entries(calls)) {
   });
 }
 
+test("an undo is too late if the cluster has forgotten the admitted call, unless that was undone before", async (t) => {
+  const unknown = { body: { outcome: "unknown" } };
+  const { client } = await setUp(t, () => allowed(), inTurn(unknown, undone, unknown));
+  assert.deepEqual(await (await calls.acquire(client)).undo(), { outcome: "kept", reason: "too-late" });
+  const decision = await calls.acquire(client);
+  assert.deepEqual([await decision.undo(), await decision.undo()], [undone.body, unknown.body]);
+});
+
 test("what cannot have counted is not undone, nor is a charge", async (t) => {
   const { client, node, undos } = await setUp(t, () => busy);
   await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100, cost: 0 }), Unavailable);

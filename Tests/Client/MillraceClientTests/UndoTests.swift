@@ -45,6 +45,16 @@ import Testing
         }
     }
 
+    @Test func anUndoIsTooLateOnceTheClusterHasForgottenItsCall() async throws {
+        try await withShop { client in
+            let decision = try await client.tryAcquire("api", key: "k", cost: 30)
+            let call: AdmittedCall = try #require(decision.undoing?.admitted)
+            #expect(call.interpret(.unknown) == .kept(.tooLate))
+            #expect(try await decision.undo() == .undone)
+            #expect(call.interpret(.unknown) == .unknown)
+        }
+    }
+
     @Test func cancelledCallsAreNotBilled() async throws {
         try await withShop { client in
             try await client.waitUntilReady()

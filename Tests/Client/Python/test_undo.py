@@ -51,6 +51,15 @@ def awaited(limiter, undo):
     return undo if isinstance(limiter, Client) else limiter._run(undo)
 
 
+def test_an_undo_is_too_late_if_the_cluster_has_forgotten_the_admitted_call(connect, mock):
+    unknown = (200, {"outcome": "unknown"})
+    mock.answers, mock.undo_answers = [ALLOWED], [unknown, UNDONE, unknown]
+    limiter = connect(mock.addresses)
+    forgotten, undone = (limiter.acquire("api", "ann", 5, exactly_once=True) for _ in range(2))
+    assert awaited(limiter, forgotten.undo()) == Undo(outcome="kept", reason="too-late")
+    assert [awaited(limiter, undone.undo()).outcome for _ in range(2)] == ["undone", "unknown"]
+
+
 @CALLS
 @pytest.mark.parametrize("lost", [DROP, UNDECIDED], ids=["dropped", "503"])
 def test_a_refusal_after_a_lost_answer_is_undone_until_a_node_confirms(connect, mock, call, lost):

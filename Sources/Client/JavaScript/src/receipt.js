@@ -21,6 +21,8 @@ export class Receipt {
   #cluster;
   #isLook;
   #isAbandoned = false;
+  /** Whether the cluster has counted the call, and no undo has taken it back. */
+  #isBilled = false;
 
   /**
    * @param {Cluster} cluster
@@ -56,6 +58,8 @@ export class Receipt {
    * @param {Answer} answer
    */
   admit({ body, isOnlyCopy, mayHideCopy }) {
+    const isRemembered = body.remembered || this.idempotencyKey !== undefined;
+    this.#isBilled = isRemembered && !body.isolated && !this.#isLook;
     if (!body.remembered || !isOnlyCopy || this.automaticId === undefined) return;
     this.ticket = new Ticket(this.#cluster.releases, this.automaticId, mayHideCopy);
   }
@@ -99,7 +103,11 @@ export class Receipt {
     const { idempotencyKey, automaticId } = this;
     const call = { method: "POST", path: "/v1/undo", expects: ["outcome"], idempotencyKey, automaticId };
     const mayBeIgnored = idempotencyKey === undefined;
-    return bodyOf(await this.#cluster.ask({ ...call, mayBeIgnored, receipt: this, lane: "first", ...options }));
+    /** @type {API.Undo} */
+    const undo = bodyOf(await this.#cluster.ask({ ...call, mayBeIgnored, receipt: this, lane: "first", ...options }));
+    if (undo.outcome === "undone") this.#isBilled = false;
+    // The cluster cannot tell a call that it has forgotten from one that has never counted.
+    return undo.outcome === "unknown" && this.#isBilled ? { outcome: "kept", reason: "too-late" } : undo;
   }
 }
 

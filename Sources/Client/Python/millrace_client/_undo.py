@@ -75,7 +75,7 @@ class Invocation:
     Whatever could still repeat or undo the call has a reference to this. So its receipt lasts as long as they do.
     """
 
-    __slots__ = ("_call", "_is_discarded", "_is_guarded", "_means", "_receipt", "is_withdrawn")
+    __slots__ = ("_call", "_is_billed", "_is_discarded", "_is_guarded", "_means", "_receipt", "is_withdrawn")
 
     def __init__(self, means: Means, call: Call, is_guarded: bool = False) -> None:
         """`is_guarded` says that the call's rules have so far ignored an automatic id."""
@@ -85,6 +85,8 @@ class Invocation:
         self._call = call
         self._is_guarded = is_guarded
         self._is_discarded = False
+        self._is_billed = False
+        """The cluster has counted the call, and no undo has taken it back."""
         self._receipt: Receipt | None = None
         """None if the nodes must go on remembering the call."""
         if call.idempotency_key is not None:
@@ -102,6 +104,8 @@ class Invocation:
             answer = yield from self._means.cluster.ask(call, timeout)
             # A node that is cut off has a reservation of its own, so nobody would end the one in the log.
             stands = answer.status == 200 and not (answer.body.get("isolated") and "id" in answer.body)
+            is_remembered = "remembered" in answer.body or call.idempotency_key is not None
+            self._is_billed = stands and is_remembered and not (answer.body.get("isolated") or call.only_looks())
             if "remembered" in answer.body and call.automatic_id and answer.is_the_only_one(call):
                 self._receipt = self._means.releaser.receipt(call.automatic_id)
                 self._receipt.is_late = answer.may_hide_a_copy(call, now())
@@ -138,7 +142,11 @@ class Invocation:
 
     def take_back(self, timeout: float | None) -> Steps[Undo]:
         self._keep_ids()
-        return (yield from self._send(self._undo_call(), timeout))
+        undo = yield from self._send(self._undo_call(), timeout)
+        if undo.outcome == "undone":
+            self._is_billed = False
+        # The cluster cannot tell a call that it has forgotten from one that has never counted.
+        return Undo(outcome="kept", reason="too-late") if undo.outcome == "unknown" and self._is_billed else undo
 
     @property
     def idempotency_key(self) -> str | None:
