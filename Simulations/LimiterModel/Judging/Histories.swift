@@ -3,15 +3,29 @@
 package struct Histories {
     /// One of several calls at the same time.
     package struct Concurrent {
+        /// Why a call has got no verdict.
+        package enum Silence {
+            /// Its node has died, so an attempt that has counted stays.
+            case death
+            /// Its node has answered 503, and withdraws it.
+            case unavailable
+            /// Its node has stopped, and withdraws it unless the log had decided by then.
+            case stop
+        }
+
         var call: Model.Call
         /// Nil if it got no verdict.
         var answer: Model.Answer?
         /// Whether a fault has struck while it was under way.
         var metFault: Bool
+        var silence: Silence
 
-        package init(_ call: Model.Call, answer: Model.Answer?, metFault: Bool) {
+        package init(_ call: Model.Call, answer: Model.Answer?, metFault: Bool, silence: Silence = .death) {
             (self.call, self.answer, self.metFault) = (call, answer, metFault)
+            self.silence = silence
         }
+
+        var mayBeWithdrawn: Bool { answer == nil && silence != .death && call != call.plain && call.plain.canBeUndone }
     }
 
     private var judges: [Judge]
@@ -79,6 +93,22 @@ package struct Histories {
             ?? (judges[0].isExact(answer, to: call, at: time) ? nil : "the answer is not just the model's")
     }
 
+    /// Notes that the node answers 503 to the call that has just been checked.
+    package mutating func fail(_ call: Model.Call, as number: Int) {
+        for i in judges.indices { judges[i].model.fail(call, as: number) }
+    }
+
+    /// Notes that the node has withdrawn that call.
+    package mutating func withdraw(_ number: Int, of call: Model.Call, at time: Double) -> String? {
+        for i in judges.indices {
+            judges[i].advance(to: time)
+            judges[i].withdraw(number, of: call)
+        }
+        // To the witness, it is like an undo without an answer.
+        let undo: Model.Call = .undo(id: call.idempotencyKey!, call.plain, attempt: "")
+        return witness.see([Concurrent(undo, answer: nil, metFault: false)], at: time)
+    }
+
     /// Checks the answer to changes that go together. They act one after the other, unless one of them is invalid.
     package mutating func check(
         together calls: [Model.Call], _ status: Model.Answer.Status, isExact: Bool = false, at time: Double
@@ -94,23 +124,34 @@ package struct Histories {
         return nil
     }
 
-    /// Looks for orders of the calls in which the model gives their answers.
+    /// Looks for orders of the calls in which the model gives their answers. A withdrawal has a place of its own,
+    /// after that of its call.
     package mutating func check(_ calls: [Concurrent], at time: Double) -> String? {
         if let broken = witness.see(calls, at: time) { return broken }
         for i in judges.indices {
             judges[i].advance(to: time)
             for call in calls where call.metFault { judges[i].doubts.mayLoseTokens(of: call.call) }
         }
-        // By the calls that they have seen, one bit each.
+        let withdrawn: [Int] = calls.indices.filter { calls[$0].mayBeWithdrawn }
+        let events: Range<Int> = 0..<calls.count + withdrawn.count
+        // By the calls and withdrawals that they have seen, one bit each.
         var reached: [[Judge]] = [judges]
-        for seen in 1..<1 << calls.count {
-            let last: [Int] = calls.indices.filter { seen & 1 << $0 != 0 }
-            reached.append(
-                last.flatMap { i in
-                    reached[seen ^ 1 << i].flatMap { $0.variants(for: calls[i].call) }.flatMap {
-                        $0.after(calls[i], at: time)
+        for seen in 1..<1 << events.count {
+            let next: [Judge] = events.filter { seen & 1 << $0 != 0 }.flatMap { last -> [Judge] in
+                let earlier: [Judge] = reached[seen ^ 1 << last]
+                guard last >= calls.count else {
+                    return earlier.flatMap { $0.variants(for: calls[last].call) }.flatMap {
+                        $0.after(calls[last], as: last, at: time)
                     }
-                }.merged)
+                }
+                guard case let i = withdrawn[last - calls.count], seen & 1 << i != 0 else { return [] }
+                return earlier.map { before in
+                    var judge: Judge = before
+                    judge.withdraw(i, of: calls[i].call)
+                    return judge
+                }
+            }
+            reached.append(next.merged)
         }
         guard let all = reached.last, !all.isEmpty else {
             let answers: [String] = calls.map { $0.answer?.description ?? "no verdict" }

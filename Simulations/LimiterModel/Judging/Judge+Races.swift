@@ -13,33 +13,47 @@ extension Judge {
     }
 
     /// The judges for one more call of a race; none if its answer is wrong here. A call has one place in the order.
-    func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
+    /// `number` names it until its withdrawal.
+    func after(_ call: Histories.Concurrent, as number: Int, at time: Double) -> [Judge] {
         var judges: [Judge] = [self]
         if let answer = call.answer {
             guard judges[0].check(call.call, [answer], isAlone: false, at: time) == nil else { return [] }
         } else {
-            judges = afterUnanswered(call.call)
+            judges = afterUnanswered(call, as: number)
         }
         for i in judges.indices where call.metFault { judges[i].doubts.homes.interruptMoves() }
         return judges
     }
 
     /// The judges for what a call without an answer may have done: nothing, only a move, or all.
-    private func afterUnanswered(_ call: Model.Call) -> [Judge] {
+    private func afterUnanswered(_ raced: Histories.Concurrent, as number: Int) -> [Judge] {
+        let call: Model.Call = raced.call
         var moved: Judge = self
         moved.moveRules(for: call)
         return [self, moved]
             + moved.doubts.readings(for: call, in: moved.model).flatMap { reading in
                 var done: Judge = moved
-                done.model = reading.apply(call, to: moved.model).model
+                let applied: (model: Model, answer: Model.Answer) = reading.apply(call, to: moved.model)
+                done.model = applied.model
                 done.doubts.follow(call, from: moved.model, to: done.model)
                 if case .undo = call { return [done] }
-                // With an id, its tokens stay for its repeat.
-                guard call == call.plain else { return [done] }
+                guard call == call.plain else {
+                    guard raced.mayBeWithdrawn, applied.answer.status == .ok else { return [done] }
+                    var failed: Judge = done
+                    failed.model.fail(call, as: number)
+                    return raced.silence == .unavailable ? [failed] : [failed, done]
+                }
                 var judges: [Judge] = done.afterLateCount(since: moved.model)
                 if case .reserve(let id, _, _, _) = call { judges[0].lateCancels.insert(id) }
                 return judges
             }
+    }
+
+    /// Lets a node withdraw a call that it has answered with 503.
+    mutating func withdraw(_ number: Int, of call: Model.Call) {
+        let before: Model = model
+        model.withdraw(number, of: call)
+        doubts.follow(call, from: before, to: model)
     }
 
     /// The judges for a call that was counted after its node had given up. That node returns its tokens.
@@ -74,6 +88,10 @@ extension Judge {
     func afterLateReturns() -> [Judge] {
         var kept: Judge = self
         (kept.lateReturns, kept.lateCancels) = ([], [])
+        // One lasting attempt keeps a call as well as many do, and judges that differ only there should merge.
+        for (name, key) in model.keys {
+            for id in key.ids.keys { kept.model[name].ids[id]!.attempts = Model.Attempts() }
+        }
         var returned: Judge = kept
         for late in lateReturns {
             let holds: [Model.Bill.Hold] = model.holds(of: late.name, in: late.counter, opened: late.opened)

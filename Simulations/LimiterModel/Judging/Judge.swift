@@ -296,7 +296,7 @@ package struct Judge {
 extension Model.Remembered {
     /// Whether the cluster may differ on whether it is forgotten, or too old for an undo.
     fileprivate func mayJustEnd(at time: Double, margin: Double) -> Bool {
-        let ends: [Double] = [until] + invocations.values + (counted.isEmpty ? [] : [since + Model.undoTime])
+        let ends: [Double] = [until] + invocations.values + (canBeUndone ? [since + Model.undoTime] : [])
         return ends.contains { (-margin..<90).contains(time - $0) }
     }
 }

@@ -60,6 +60,30 @@ extension ScriptGenerator {
         return start + (chance(55) ? [pick(pauses)] : []) + end
     }
 
+    /// Calls under a meter whose attempts may get 503 at any node. Their callers repeat or undo only some of them.
+    mutating func failedAttempts() -> [ScriptStep] {
+        var rule = Model.Rule("outages", rate: chance(30) ? Model.Rate(1, per: 60, burst: 40) : nil)
+        (rule.quotas, rule.journal) = ([Model.Quota(pick([12, 30]), per: .calendar(.month))], .calendar(.month))
+        rule.plans = ["a": Model.Plan(quotas: [Model.Quota(30, per: .calendar(.month))])]
+        let look: Model.Call = .key(rule: "outages", key: "k", .look)
+        var steps: [ScriptStep] = some([(100, .put(rule)), (40, .key(rule: "outages", key: "k", .credit(10)))])
+        for number in 0..<pick([2, 3]) {
+            let own = Model.Permit("outages", "k", cost: pick([2, 5, 9]))
+            let other = Model.Permit("outages", pick(["k", "team"]), cost: 3, plan: pick([nil, "a"]))
+            let permits: [Model.Permit] = [own] + (chance(35) ? [other] : [])
+            let call: Model.Call = chance(30) ? .reserve(id: 0, permits, life: 3_600) : .acquire(permits)
+            let isAutomatic: Bool = chance(50)
+            let id: String = (isAutomatic ? ScriptStep.automaticPrefix : "") + "lost\(number)"
+            let invocations: [String?] = isAutomatic ? ["only"] : pick([[nil], ["first"], ["first", "second", nil]])
+            let attempts: [Model.Call] = (0..<5).map { _ in .once(id: id, renumbered(call), attempt: pick(invocations))
+            }
+            let undo: Model.Call = .undo(id: id, call, attempt: invocations[0] ?? "first")
+            let raced: [Model.Call] = attempts[..<3].map { chance(70) ? $0 : pick([.acquire([own]), undo]) }
+            steps += [.race(raced, fault())] + some([(100, look), (60, attempts[3]), (30, undo), (30, attempts[4])])
+        }
+        return steps + some([(100, look), (100, .journal(rule: "outages"))])
+    }
+
     /// Attempts of one invocation that meet a fault, and its undo: beside them, or afterwards.
     mutating func undoUnderFault() -> [ScriptStep] {
         let asked: Model.Permit = permit(pick(["r", "s"]))

@@ -51,6 +51,7 @@ package struct ScriptGenerator {
         let all: [ScriptStep] = start + end + returns() + (chance(40) ? jobs() : []) + (chance(40) ? month() : [])
         return perhapsLending(all) + (chance(40) ? automaticCalls() : []) + (chance(30) ? contract() : [])
             + (chance(40) ? changingLimits() : []) + (chance(40) ? trials() : []) + (chance(30) ? renewals() : [])
+            + (hasRaces && chance(60) ? failedAttempts() : [])
     }
 
     /// In half of the scripts, the rules lend their tokens although they bill them.

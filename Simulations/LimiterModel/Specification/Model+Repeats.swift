@@ -12,9 +12,12 @@ extension Model {
         /// The invocations that were told "admitted" and have not undone that, and until when each is known by its
         /// name. Nil stands for those without one.
         var invocations: [String?: Double] = [:]
-        /// The number of its reservation or of its turn, and what it has counted for this key if it can be undone.
+        /// The number of its reservation or of its turn, and what it has counted for this key if it may come back.
         var number: Int?
         var counted: [Reservation] = []
+        /// Whether the invocation that has counted it had a name.
+        var canBeUndone: Bool = false
+        var attempts = Attempts()
         /// For a tombstone, the answer to its undo.
         var undo: Undo?
     }
@@ -51,6 +54,7 @@ extension Model {
             for name in names where first.invocations[invocation] ?? 0 <= now {
                 self[name].ids[id]?.invocations[invocation] = until
             }
+            for name in Set(names) { self[name].ids[id]?.attempts.lasting += 1 }
             return replay(first, of: call)
         }
         // A commit of too many tokens has ended its reservation all the same.
@@ -73,9 +77,12 @@ extension Model {
         }
         for name in names where hasActed {
             let usual: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 86_400
-            let life: Double = id.hasPrefix(ScriptStep.automaticPrefix) ? min(usual, Model.undoTime) : usual
+            // A second hour lets a late undo learn that it is too late.
+            let automatic: Double = min(usual, (invocation == nil ? 1 : 2) * Model.undoTime)
+            let life: Double = id.hasPrefix(ScriptStep.automaticPrefix) ? automatic : usual
             first.until = now + max(call.leastMemory, life)
-            first.counted = invocation == nil ? [] : answer.counted.filter { $0.permit.name == name }
+            first.counted = call.canBeUndone ? answer.counted.filter { $0.permit.name == name } : []
+            first.canBeUndone = invocation != nil && !first.counted.isEmpty
             self[name].ids[id] = first
         }
         return answer

@@ -18,17 +18,19 @@ extension Model {
         answer.undo = earlier?.undo
         guard earlier == nil else { return answer }
         let before: Model = self
-        answer.undo = withdraw(attempt, under: id, from: names)
+        answer.undo = leave(attempt, under: id, from: names)
         for name in names { review(name) }
-        // The end of a reservation has that reservation's labels.
         let whole: Call = .undo(id: id, call, attempt: attempt)
-        let cancelled: Remembered? = names.compactMap { before[$0].ids[id] }.first {
-            $0.number.map { $0 > 0 && before.reservations[$0] != nil } == true
-        }
-        noteLines(of: whole, labels: cancelled?.labels ?? whole.labels, since: before)
+        noteLines(of: whole, labels: before.labels(ofOpenReservation: id, in: names) ?? whole.labels, since: before)
         // An invocation has one list of permits, so its first key knows it.
         bury(attempt, of: call, under: id, in: [call.permits[0].name], as: answer.undo!)
         return answer
+    }
+
+    /// The end of a reservation has that reservation's labels.
+    func labels(ofOpenReservation id: String, in names: [Name]) -> [String: String]? {
+        names.compactMap { self[$0].ids[id] }.first { $0.number.map { $0 > 0 && reservations[$0] != nil } == true }?
+            .labels
     }
 
     /// What answers an invocation's later attempts and undos, if it has ended.
@@ -43,19 +45,31 @@ extension Model {
         }
     }
 
-    private mutating func withdraw(_ attempt: String, under id: String, from all: [Name]) -> Undo {
+    private mutating func leave(_ attempt: String, under id: String, from all: [Name]) -> Undo {
         let names: [Name] = all.filter { self[$0].ids[id] != nil }
         guard let first = names.first.flatMap({ self[$0].ids[id] }) else { return .unknown }
-        guard !first.counted.isEmpty else { return .replayed }
+        guard first.canBeUndone else { return .replayed }
         guard now < first.since + Model.undoTime else { return .tooLate }
         guard first.invocations[attempt] != nil else { return .unknown }
-        let past: PastReservation? = first.number.flatMap { pastReservations[$0] }
-        if past?.ending == .cancelled { return .undone }
-        if past?.ending == .committed || past?.billed?.max() ?? 0 > 0 { return .committed }
+        if let outcome = settledOutcome(of: first) { return outcome }
         guard first.invocations.count == 1 else {
             for name in names { self[name].ids[id]!.invocations[attempt] = nil }
             return .replayed
         }
+        return takeBack(id, from: names)
+    }
+
+    /// The outcome if the end of a call's reservation has decided it already.
+    func settledOutcome(of first: Remembered) -> Undo? {
+        guard let past = first.number.flatMap({ pastReservations[$0] }) else { return nil }
+        if past.ending == .cancelled { return .undone }
+        return past.ending == .committed || past.billed?.max() ?? 0 > 0 ? .committed : nil
+    }
+
+    /// Takes back the call that these keys remember.
+    mutating func takeBack(_ id: String, from names: [Name]) -> Undo {
+        let first: Remembered = self[names[0]].ids[id]!
+        let past: PastReservation? = first.number.flatMap { pastReservations[$0] }
         if let number = first.number, number > 0, past == nil {
             _ = commit(number, actual: [0])
             return .undone

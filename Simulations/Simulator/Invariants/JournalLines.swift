@@ -3,8 +3,9 @@ import MillraceClusterState
 import MillraceLimiterCore
 import MillraceNodeRuntime
 
-/// The journal keeps the ``JournalLaw``, and bills what callers were told. A call with an id that was admitted has one
-/// line, with that id and its labels. The lines of one that was refused or undone add up to nothing.
+/// The journal keeps the ``JournalLaw``, and bills what callers were told. A call with an id that was admitted is
+/// billed once, in a line with that id and its labels. The lines of one that was refused, undone, or answered with 503
+/// by nodes that are still alive, add up to nothing.
 final class JournalLines: Invariant {
     init() { super.init("JournalLines") }
 
@@ -22,7 +23,7 @@ final class JournalLines: Invariant {
             let state = try? ReplicatedState(snapshot: bytes)
         else { return }
         for fault in differences(of: driver.law, from: state, cluster)
-            + driver.calls.compactMap({ judge($0, driver.law) })
+            + driver.calls.compactMap({ judge($0, driver) })
         {
             violated(fault, at: cluster.time)
         }
@@ -41,12 +42,16 @@ final class JournalLines: Invariant {
         }
     }
 
-    private func judge(_ call: JournalDriver.BilledCall, _ law: JournalLaw) -> String? {
-        guard !law.hasMissedLines else { return nil }
-        let lines: [JournalLine] = law.lines.filter { $0.noteText?.id == call.id }
+    private func judge(_ call: JournalDriver.BilledCall, _ driver: JournalDriver) -> String? {
+        guard !driver.law.hasMissedLines else { return nil }
+        let lines: [JournalLine] = driver.law.lines.filter { $0.noteText?.id == call.id }
         let (count, sum): (Int, Int64) = (lines.count { $0.kind == .call }, lines.reduce(0) { $0 + $1.figures!.tokens })
-        if count > 1 || call.isAdmitted && count == 0 { return "\(call.id) has \(count) lines" }
+        // A call counts anew only after it was withdrawn.
+        if count > 1 + lines.count(where: { $0.kind == .undo }) || call.isAdmitted && count == 0 {
+            return "\(call.id) has \(count) lines"
+        }
         if lines.contains(where: { $0.noteText?.labels != call.labels }) { return "\(call.id) has lost its labels" }
-        return call.possibleBills.contains(sum) ? nil : "\(call.id) is billed \(sum) tokens, not \(call.possibleBills)"
+        let possible: [Int64] = driver.possibleBills(of: call)
+        return possible.contains(sum) ? nil : "\(call.id) is billed \(sum) tokens, not \(possible)"
     }
 }

@@ -2,7 +2,8 @@ import MillraceHolders
 import MillraceLimiterCore
 import MillraceNodeRuntime
 
-/// The journal's reader, and callers with ids who undo each call that ends without a verdict, and some others.
+/// The journal's reader, and callers with ids. Some undo each call that ends without a verdict, and some others. The
+/// rest undo nothing, like a proxy or a program that ends, and rely on the nodes to withdraw their attempts.
 ///
 /// Half of the ids are automatic. A proxy copies some of their calls, and their releases are late, lost or repeated.
 final class JournalDriver {
@@ -15,6 +16,8 @@ final class JournalDriver {
         /// Whether an attempt has ended without a verdict.
         var isInDoubt: Bool = false
         var isAdmitted: Bool = false
+        /// The nodes that have answered an attempt with 503.
+        var failedAt: [SimulatedCluster.Caller] = []
         /// What its lines may add up to. Nobody knows that while its caller waits, or if its caller has died.
         var possibleBills: [Int64]
 
@@ -42,14 +45,25 @@ final class JournalDriver {
     init(_ cluster: SimulatedCluster, for duration: Int64) {
         (self.cluster, end) = (cluster, cluster.time + duration + 2 * JournalDriver.second)
         law.newRules = Set(cluster.options.rules.map(\.name))
-        for number in 0..<30 {
+        for number in 0..<90 {
             let call = BilledCall(
                 id: "order-\(number)", key: "quota-billed-\(number % 3)", cost: within(1...5),
                 isAutomatic: number % 2 == 1)
             calls.append(call)
-            cluster.after(within(0...duration)) { [self] _ in attempt(call, triesLeft: within(0...2)) }
+            cluster.after(within(0...duration)) { [self] _ in
+                (number < 30 ? attempt : attemptWithoutUndo)(call, within(0...2))
+            }
         }
         keepReading()
+    }
+
+    /// What a call's lines may add up to at the end of the run.
+    func possibleBills(of call: BilledCall) -> [Int64] {
+        // A jump of the wall clocks may make its row final, and a replay needs memory to be withdrawn.
+        let mayStay: Bool =
+            !call.failedAt.allSatisfy(cluster.isAlive) || cluster.options.keyMemory != nil
+            || cluster.marks[.majorityJumped] + cluster.marks[.wallClockLeap] > 0
+        return call.possibleBills + (mayStay && !call.failedAt.isEmpty ? [call.cost] : [])
     }
 
     private func within(_ range: ClosedRange<Int64>) -> Int64 { cluster.draws.within(range, .journal) }
@@ -88,12 +102,26 @@ final class JournalDriver {
 
     // MARK: The callers
 
-    private func attempt(_ call: BilledCall, triesLeft: Int64) {
-        let taking = { (permit: JointCall.Permit) in
-            Call(taking: permit.cost, from: permit.bucket, key: permit.key, within: 0)
+    private func taking(_ permit: JointCall.Permit) -> Call {
+        Call(taking: permit.cost, from: permit.bucket, key: permit.key, within: 0)
+    }
+
+    private func attemptWithoutUndo(_ call: BilledCall, triesLeft: Int64) {
+        let earlier: [Int64] = call.possibleBills
+        call.possibleBills = [0, call.cost]
+        let isSent: Bool = send(call, taking) { [self] decided, caller in
+            call.isAdmitted = decided.decision.isAllowed
+            call.possibleBills = [call.isAdmitted ? call.cost : 0]
+            guard decided.decision.outcome == .unavailable else { return }
+            call.failedAt.append(caller)
+            if triesLeft > 0 { cluster.after(1) { [self] _ in attemptWithoutUndo(call, triesLeft: triesLeft - 1) } }
         }
-        if call.isAutomatic, within(0...1) == 0 { _ = send(call, taking) { _ in } }
-        let isSent: Bool = send(call, taking) { [self] decided in
+        if !isSent { call.possibleBills = earlier }
+    }
+
+    private func attempt(_ call: BilledCall, triesLeft: Int64) {
+        if call.isAutomatic, within(0...1) == 0 { _ = send(call, taking) { _, _ in } }
+        let isSent: Bool = send(call, taking) { [self] decided, _ in
             switch decided.decision.outcome {
             case .unavailable where triesLeft > 0:
                 call.isInDoubt = true
@@ -123,7 +151,7 @@ final class JournalDriver {
             guard cluster.time < end else { return }
             call.possibleBills = [0, call.cost]
             let undoing = { Call(undoing: [$0], key: call.idempotencyKey, attempt: Attempt(call.id)!) }
-            let isSent: Bool = send(call, undoing) { [self] decided in
+            let isSent: Bool = send(call, undoing) { [self] decided, _ in
                 guard let outcome = decided.joint?.undo else { return undo(call) }
                 // A jump of the wall clocks may have made its row final.
                 call.possibleBills = outcome == .final ? [call.cost] : [0]
@@ -134,9 +162,10 @@ final class JournalDriver {
     }
 
     /// Returns false if the chosen node takes no calls, or if it is too late.
-    private func send(_ call: BilledCall, _ make: (JointCall.Permit) -> Call, heard: @escaping (Holder.Decided) -> Void)
-        -> Bool
-    {
+    private func send(
+        _ call: BilledCall, _ make: (JointCall.Permit) -> Call,
+        heard: @escaping (Holder.Decided, SimulatedCluster.Caller) -> Void
+    ) -> Bool {
         guard cluster.time < end, let caller = cluster.caller(at: anyNode),
             let bucket = Tariff.ample.bucket(key: call.key, plan: nil, in: caller.directory)
         else { return false }
@@ -145,7 +174,7 @@ final class JournalDriver {
         let request: PendingRequest = make(JointCall.Permit(bucket: bucket, key: call.key, cost: call.cost))
             .idempotent(by: call.idempotencyKey).attempted(as: Attempt(call.id)).noted(note).request
         let asked = QuotaLedger.Request(cost: call.cost, plan: nil, caller: caller.node!, asked: cluster.time)
-        cluster.submit(request, for: asked, by: caller, heard: heard)
+        cluster.submit(request, for: asked, by: caller) { heard($0, caller) }
         return true
     }
 }

@@ -17,6 +17,8 @@ final class BareLog {
     private let start: Int64
     private var clock = ClockTime(ns: 0)
     private var lastBatchAt = ClockTime(ns: 0)
+    /// What its node would send if it had answered the last call with 503.
+    private var withdrawal: Withdrawal?
 
     private static let process = NodeProcessID(node: NodeID(1), incarnation: 1)
 
@@ -65,6 +67,14 @@ final class BareLog {
         return Call.Answer(decided.decision, joint: decided.joint)
     }
 
+    /// The withdrawal of the last call since the last time; nil if there is nothing to withdraw.
+    func takeWithdrawal() -> Withdrawal? { withdrawal.take() }
+
+    func withdraw(_ withdrawal: Withdrawal) {
+        apply(batchOf: [.withdraw(withdrawal)])
+        holder.expectTokens(of: withdrawal.keys, store: store, now: clock)
+    }
+
     func release(_ ids: [IdempotencyKey]) { apply(batchOf: [.release(ids)]) }
 
     /// Gives up the turns with these ``Decision/turnNumber``s.
@@ -84,7 +94,8 @@ final class BareLog {
         }
         for (i, var outcome) in apply(batchOf: operations).enumerated() {
             state.accounts.addReservations(to: &outcome, of: operations[i])
-            if case .undo(let undo) = operations[i] { holder.expectTokens(of: undo, store: store, now: clock) }
+            if case .undo(let undo) = operations[i] { holder.expectTokens(of: undo.keys, store: store, now: clock) }
+            withdrawal = Withdrawal(of: operations[i], after: outcome) ?? withdrawal
             holder.receive(outcome, to: numbers[i], store: store, now: clock)
         }
         serveHolder()

@@ -1,3 +1,4 @@
+import MillraceAccounts
 import MillraceClusterState
 import MillraceLimiterCore
 import MillraceLimiterModel
@@ -5,6 +6,7 @@ import MillraceLimiterModel
 /// A script on the log's judge alone, compared with the model.
 ///
 /// Every rule says `countedBy: log`. Calls come one after the other, and a fault is a restart from a snapshot.
+/// In a race, a fault lets calls get 503 although the log has admitted them.
 final class BareRun {
     private struct Turn {
         var permit: Model.Permit
@@ -56,7 +58,7 @@ final class BareRun {
             wait(BareRun.pauses.usual)
         case .hurriedCall(let call, let node, let times):
             for _ in 0..<min(times, BareRun.maximumTimes) { check(call, from: node) }
-        case .race(let calls, _): for (node, call) in calls.enumerated() { check(call, from: node) }
+        case .race(let calls, let fault): race(calls, fault)
         case .wait(let seconds): wait(seconds)
         case .hangUp(let node): hangUp(at: [node])
         case .crash: log.restart()
@@ -77,6 +79,28 @@ final class BareRun {
         }
     }
 
+    /// A pause fails the call at its node. A cut fails all, as if no node had a majority.
+    private func race(_ calls: [Model.Call], _ fault: ScriptStep.Fault?) {
+        var failed: [(node: Int, withdrawal: Withdrawal)] = []
+        for (node, call) in calls.enumerated() {
+            _ = log.takeWithdrawal()
+            let answer: Model.Answer? = check(call, from: node)
+            guard let withdrawal = log.takeWithdrawal(), answer?.status == .ok,
+                fault?.kind == .cutOff || fault?.kind == .pause && fault?.node == node
+            else { continue }
+            judge.fail(call, as: node)
+            failed.insert((node, withdrawal), at: fault!.microseconds % (failed.count + 1))
+        }
+        // A node repeats a withdrawal if a snapshot has hidden its outcome.
+        for (node, withdrawal) in failed + failed.prefix(1) {
+            if node == fault?.node { log.restart() }
+            while judge.isNearAnEnd(now) { wait(BareRun.pauses.usual) }
+            log.withdraw(withdrawal)
+            disagreement = disagreement ?? judge.withdraw(node, of: calls[node], at: now)
+            wait(BareRun.pauses.hurried)
+        }
+    }
+
     /// A leader's batches go on without calls, so a reservation expires on time.
     private func wait(_ seconds: Double) {
         let end: Int64 = log.time + Int64(seconds * 1e9)
@@ -88,10 +112,12 @@ final class BareRun {
         log.skip(end - log.time)
     }
 
-    private func check(_ asked: Model.Call, from node: Int) {
+    /// Returns the answer; nil if the call is left out.
+    @discardableResult
+    private func check(_ asked: Model.Call, from node: Int) -> Model.Answer? {
         var call: Model.Call = asked
         // Only owners have the rates that callers bring.
-        if case .throttle = call { return }
+        if case .throttle = call { return nil }
         if case .put(var rule) = call, !rule.otherFields.contains("countedBy: log") {
             rule.otherFields.append("countedBy: log")
             call = .put(rule)
@@ -103,6 +129,7 @@ final class BareRun {
             disagreement = isExact ? judge.check(exactly: call, answer, at: now) : judge.check(call, [answer], at: now)
         }
         wait(BareRun.pauses.hurried)
+        return answer
     }
 
     private func answer(toCaller call: Model.Call, at node: Int) -> Model.Answer {

@@ -19,8 +19,10 @@ extension ModelRun {
         }
         cluster.run(for: ModelRun.second / 2)
         let raced: [Histories.Concurrent] = begun.map {
+            let isAlive: Bool = $0.process === cluster.nodes[$0.node].process
             let answer: Model.Answer? = answer(to: $0, mayFail: fault != nil)
-            return Histories.Concurrent($0.call, answer: answer, metFault: fault != nil)
+            return Histories.Concurrent(
+                $0.call, answer: answer, metFault: fault != nil, silence: isAlive ? .unavailable : .death)
         }
         disagreement = disagreement ?? judge.check(raced, at: time)
         if fault != nil { start((0..<3).filter { !cluster.living.contains($0) }, afterCrash: true) }
@@ -33,7 +35,7 @@ extension ModelRun {
         guard judge.areFew, !judge.isNearAnEnd(time), let begun = begin(call, at: node) else { return }
         _ = cluster.run(atMost: 5 * ModelRun.second) { !$0.living.contains(node) }
         let answer: Model.Answer? = answer(to: begun, mayFail: true)
-        let raced = Histories.Concurrent(call, answer: answer, metFault: false)
+        let raced = Histories.Concurrent(call, answer: answer, metFault: false, silence: .stop)
         disagreement = disagreement ?? judge.check([raced], at: time)
         if answer?.blocked.contains(true) != false { judge.blockedLate(by: call) }
     }

@@ -1,12 +1,13 @@
 extension Mutant {
     private static let undoStep: String = "Sources/Core/Accounts/Operations/UndoStep.swift"
+    private static let withdrawalStep: String = "Sources/Core/Accounts/Operations/WithdrawalStep.swift"
     private static let returnStep: String = "Sources/Core/Accounts/Operations/ReturnStep.swift"
     private static let callMemory: String = "Sources/Core/Accounts/Records/CallMemory.swift"
     private static let journal: String = "Sources/Core/Accounts/Journal/Journal.swift"
     private static let notifier: String = "Sources/Core/Judge/Windows/Notifier.swift"
 
-    /// Bugs in undo, progress, the notices of refusals and the journal (docs/internals/model.md).
-    static let ledger: [Mutant] = undos + releases + contracts + laterNotices + lines
+    /// Bugs in undo, withdrawal, progress, the notices of refusals and the journal (docs/internals/model.md).
+    static let ledger: [Mutant] = undos + withdrawals + releases + contracts + laterNotices + lines
 
     private static let undos: [Mutant] = [
         Mutant(
@@ -24,7 +25,7 @@ extension Mutant {
         Mutant(
             "model.undo-frees-reserved-tokens",
             "After a refund, an undo takes off tokens that a reservation holds (statement 15).",
-            .remove("books.noteHolds(of: &account)", in: undoStep)),
+            .remove("books.noteHolds(of: &account)", in: "Sources/Core/Accounts/Operations/TakeBack.swift")),
         Mutant(
             "model.expiry-ignores-progress",
             "An expiry bills all reserved tokens, although its reservation has asked for its progress (statement 16).",
@@ -32,6 +33,23 @@ extension Mutant {
                 "reserved.billedAtExpiry", becomes: "ActualCosts.each(reserved.parts.map(\\.cost))",
                 within: "actual: reserved.billedAtExpiry",
                 in: returnStep)),
+    ]
+
+    private static let withdrawals: [Mutant] = [
+        Mutant(
+            "quotas.failed-call-stays",
+            "A node does not withdraw a call that has counted after its 503.",
+            .expression(
+                "holder.hasGivenUp(operation: number)", becomes: "false",
+                in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
+        Mutant(
+            "model.any-attempt-withdraws",
+            "A withdrawal takes a call back although another node has admitted its repeat (statement 6).",
+            .expression("$0.standing.count == 1", becomes: "true", in: withdrawalStep)),
+        Mutant(
+            "model.withdrawal-keeps-the-id",
+            "The repeat of a withdrawn call is replayed, and so passes for free (statement 6).",
+            .remove("for (_, id) in keys { calls.forget(id, at: clock) }", in: withdrawalStep)),
     ]
 
     private static let releases: [Mutant] = [

@@ -407,6 +407,9 @@ public struct Holder: ~Copyable {
         taken.recycle(accounts: &accounts, direct: &direct)
     }
 
+    /// Whether the caller of a node's direct call has been answered without the outcome of this operation.
+    package func hasGivenUp(operation number: UInt64) -> Bool { direct.isLate(number) }
+
     /// Takes the outcome of one of a node's operations.
     @inline(__always)
     package mutating func receive(
@@ -494,8 +497,8 @@ public struct Holder: ~Copyable {
     }
 
     /// Drops the cached refusals of a call's keys, since its tokens have come back.
-    package mutating func expectTokens(of undo: Undo, store: some AllowanceStore, now: ClockTime) {
-        for key in undo.keys { accounts.forgetRefusals(of: key.account, keys: &keys, store: store, now: now) }
+    package mutating func expectTokens(of returned: [Undo.Key], store: some AllowanceStore, now: ClockTime) {
+        for key in returned { accounts.forgetRefusals(of: key.account, keys: &keys, store: store, now: now) }
     }
 
     /// Drops the cached refusals of a reservation's keys, since its rest has come back.

@@ -26,6 +26,12 @@ extension PendingRequest {
         }
     }
 
+    /// Whether its node takes it back if the log decides too late. It does not if the call has passed by `onIsolation:
+    /// allow`, or reports work that was done.
+    var mayBeWithdrawn: Bool {
+        mayBeShed && !(joint?.permits.allSatisfy { $0.bucket.onIsolation == .allow } ?? (bucket.onIsolation == .allow))
+    }
+
     /// Whether the log decides it, and no owner.
     package var goesToLog: Bool {
         isDirect || bucket.isInLog || bucket.isAccount && bucket.isOfCaller || joint?.permits.count ?? 0 > 1

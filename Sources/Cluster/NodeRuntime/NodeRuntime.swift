@@ -832,8 +832,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
                 guard batch.proposer.node == replica.configuration.node else { break }
                 holder.repeatRefunds(of: ended, now: now)
             case .undo(let undo):
-                holder.expectTokens(of: undo, store: store, now: now)
+                holder.expectTokens(of: undo.keys, store: store, now: now)
                 if i < callers.count, case .undone(.unknown) = outcomes[i] { accounts.noteBar(of: undo) }
+            case .withdraw(let withdrawal): holder.expectTokens(of: withdrawal.keys, store: store, now: now)
             case .plain(let commands): applied(commands, now: now)
             default: break
             }
@@ -841,6 +842,11 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             var outcome: AccountOutcome = outcomes[i]
             if replica.state.accounts.holds.count > 0 {
                 replica.state.accounts.addReservations(to: &outcome, of: batch.operations[i])
+            }
+            if case .holder(let number) = callers[i], holder.hasGivenUp(operation: number),
+                let withdrawal = Withdrawal(of: batch.operations[i], after: outcome)
+            {
+                submit(.withdraw(withdrawal), for: .nobody, now: now)
             }
             deliver(outcome, to: callers[i], now: now)
             // A client disconnects when the log is slow. Then its allowances go back.

@@ -246,6 +246,7 @@ package struct AccountTable: ~Copyable {
         case .call(let call): call.permits.map(\.account)
         case .end(let id, _, _, _): books.reservation(id)?.parts.map(\.account) ?? []
         case .undo(let undo): undo.keys.map(\.account)
+        case .withdraw(let withdrawal): withdrawal.keys.map(\.account)
         default: operation.account.map { [$0] } ?? []
         }
     }
@@ -281,6 +282,7 @@ package struct AccountTable: ~Copyable {
             return .progressed(books.holds.noteProgress(used, of: id))
         case .renew(let id): return books.holds.renew(id, at: clock)
         case .undo(let undo): return UndoStep(undo, at: books.now).apply(&books, &calls)
+        case .withdraw(let withdrawal): WithdrawalStep(withdrawal: withdrawal).apply(&books, &calls)
         case .acknowledge(let last, let reader): return .journal(books.journal.acknowledge(through: last, by: reader))
         case .changeJournal(let change): return .journal(books.journal.apply(change))
         case .giveUp(let turn): return .ended(ReturnStep.giveUp(turn, &books, &calls))

@@ -131,6 +131,8 @@ package struct Semantics: Equatable, Sendable {
 
     /// No id is automatic, and all last an hour by default.
     package var keepsIDsAlike: Bool = false
+    /// An automatic id is forgotten as soon as its call is too old for an undo, so a later undo finds no call.
+    package var forgetsLateUndos: Bool = false
 
     // MARK: Bytes
 

@@ -16,6 +16,7 @@ public enum AccountOperation: Hashable, Sendable {
     /// Puts off the expiry of a reservation: see ``Renewal``. Only log format 16 has it.
     case renew(reservation: UInt64)
     indirect case undo(Undo)
+    indirect case withdraw(Withdrawal)
     /// A reader of the journal has the lines up to this number.
     case acknowledge(through: UInt64, reader: String = JournalChange.defaultReader)
     case changeJournal(JournalChange)
@@ -45,7 +46,7 @@ public enum AccountOperation: Hashable, Sendable {
     /// Whether it only brings tokens back.
     package var returnsTokens: Bool {
         switch self {
-        case .putBack, .giveUp: true
+        case .putBack, .giveUp, .withdraw: true
         default: false
         }
     }
@@ -74,6 +75,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .lockOut(let account, _, _): account
         case .giveUp(let turn): turn.account
         case .undo(let undo): undo.keys[0].account
+        case .withdraw(let withdrawal): withdrawal.keys[0].account
         case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
             .forgetNotices, .progress, .renew, .acknowledge, .changeJournal, .release:
             nil
@@ -89,7 +91,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
         case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .giveUp, .progress, .renew, .undo, .acknowledge, .changeJournal, .release:
+            .forgetNotices, .giveUp, .progress, .renew, .undo, .withdraw, .acknowledge, .changeJournal, .release:
             return nil
         }
         return switch limits {

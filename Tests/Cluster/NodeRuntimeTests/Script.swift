@@ -12,9 +12,13 @@ import Testing
 final class Script {
     let cluster: SimulatedCluster
 
-    init(seed: UInt64 = 1, _ rules: [Rule], refills: OutageRefill = .always, keyMemory: Int? = nil) {
+    init(
+        seed: UInt64 = 1, _ rules: [Rule], refills: OutageRefill = .always, keyMemory: Int? = nil,
+        configure: (inout SimulatedCluster.Options) -> Void = { _ in }
+    ) {
         var options = SimulatedCluster.Options()
         (options.outageRefill, options.keyMemory) = (refills, keyMemory ?? options.keyMemory)
+        configure(&options)
         cluster = SimulatedCluster(seed: seed, options: options)
         cluster.form()
         cluster.change(cluster.leader!, rules.map { .put($0) })

@@ -17,6 +17,8 @@ struct Invoked {
     var attempt: UInt64? = 1
     var labels: [String: String] = [:]
     var isAutomatic: Bool = false
+    /// The number that its node has given the attempt.
+    var serial: UInt32 = 0
 
     private var idempotencyKey: IdempotencyKey { isAutomatic ? IdempotencyKey(id)!.automatic : IdempotencyKey(id)! }
 
@@ -47,14 +49,22 @@ extension RateLog {
     /// The answer to the first permit.
     @discardableResult
     func acquire(_ call: Invoked = Invoked(), within wait: Int64 = 0) -> AccountAnswer {
+        apply([acquisition(call, within: wait)])[0].answer
+    }
+
+    func acquisition(_ call: Invoked, within wait: Int64 = 0) -> AccountOperation {
         let asked: PendingRequest = call.request(ledger) { Call(taking: $0) }
         let permits: [AccountRequest] = permits(of: call, asked, wait: wait)
-        return apply([permits.count > 1 ? .call(LoggedCall(permits)) : .request(permits[0])])[0].answer
+        return permits.count > 1 ? .call(LoggedCall(permits)) : .request(permits[0])
     }
 
     /// The reservation lasts a minute.
     @discardableResult
     func reserve(_ call: Invoked = Invoked(), as id: UInt64 = 1, billsProgress: Bool = false) -> AccountAnswer {
+        apply([reservation(call, as: id, billsProgress: billsProgress)])[0].answer
+    }
+
+    func reservation(_ call: Invoked, as id: UInt64 = 1, billsProgress: Bool = false) -> AccountOperation {
         let asked: PendingRequest = call.request(ledger) { Call(reserving: $0, id: id, life: 60 * second) }
         let parts: [Reserved.Part] = call.keys.map { key in
             var part = Reserved.Part(account: ledger.account(key), rule: ledger.limits().rule!, cost: call.cost)
@@ -63,13 +73,14 @@ extension RateLog {
         }
         var reserved = Reserved(id: id, life: 60 * second, caller: 0, cost: call.cost, parts: parts)
         reserved.billsProgress = billsProgress
-        return apply([.call(LoggedCall(permits(of: call, asked, wait: 0), reserving: reserved))])[0].answer
+        return .call(LoggedCall(permits(of: call, asked, wait: 0), reserving: reserved))
     }
 
     private func permits(of call: Invoked, _ asked: PendingRequest, wait: Int64) -> [AccountRequest] {
         call.keys.map { key in
             var request: AccountRequest = permit(call.cost, key: key)
             (request.id, request.note, request.terms!.maximumWait) = (CallID(of: asked), asked.note, wait)
+            request.id!.serial = call.serial
             return request
         }
     }

@@ -44,6 +44,15 @@ struct UndoTests {
         #expect(log.acquire(other).result == .replayed && log.billed() == 60)
     }
 
+    @Test(arguments: [15, 16])
+    func afterSeventyMinutesItIsTooLateForAnAutomaticIDAsWell(format: Int) {
+        log.use(format: format)
+        let call = Invoked(isAutomatic: true)
+        log.acquire(call)
+        log.wait(70 * 60 * second)
+        #expect(log.undo(call) == (format == 15 ? .unknown : .tooLate) && log.billed() == 30)
+    }
+
     @Test func anotherCostIsAConflictAndChangesNothing() {
         log.acquire()
         #expect(log.undo(Invoked(cost: 31)) == nil && log.billed() == 30)

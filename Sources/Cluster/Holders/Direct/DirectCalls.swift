@@ -29,6 +29,8 @@ struct DirectCalls: ~Copyable {
 
     /// The holder's name in the log.
     private let borrower: UInt64
+    /// The ``CallID/serial`` numbers of attempts follow this, so that those of two processes differ.
+    private let serialBase: UInt64
     /// A node whose operation has had no outcome for this long is cut off from the log.
     private let isolationAfter: Int64
     private var directory: RuleDirectory?
@@ -41,6 +43,8 @@ struct DirectCalls: ~Copyable {
     private var spareViews = SpareObjects<AccountView>()
     /// The number of callers that wait here.
     private(set) var waitingCount: Int = 0
+    /// The number of sent calls that are late.
+    private var lateCount: Int = 0
     private var nextReview = ClockTime(ns: .min)
     private let inPlace = InPlace()
 
@@ -49,7 +53,11 @@ struct DirectCalls: ~Copyable {
     /// How often the deadlines are looked at, in nanoseconds.
     private static let reviewInterval: Int64 = 20_000_000
 
-    init(borrower: UInt64, isolationAfter: Int64) { (self.borrower, self.isolationAfter) = (borrower, isolationAfter) }
+    init(borrower: UInt64, isolationAfter: Int64) {
+        (self.borrower, self.isolationAfter) = (borrower, isolationAfter)
+        var random = SplitMix64(seed: borrower)
+        serialBase = random.next()
+    }
 
     mutating func follow(_ directory: RuleDirectory?) { self.directory = directory }
 
@@ -62,6 +70,11 @@ struct DirectCalls: ~Copyable {
     /// Whether a call for this key has left already, so that later requests must wait for its outcome.
     func isAhead(of account: BucketID) -> Bool {
         !underWay.isEmpty && underWay.place(of: account).map { underWay[at: $0].first < unsent.first } == true
+    }
+
+    /// Whether the caller of an operation has been answered without its outcome.
+    func isLate(_ number: UInt64) -> Bool {
+        lateCount > 0 && sent.numbers.contains(number) && sent[number]?.isLate == true
     }
 
     // MARK: To the log
@@ -90,7 +103,7 @@ struct DirectCalls: ~Copyable {
             let isBusy: Bool = accounts.clearWay(to: id, isRequest: false, keys: &keys, store: store, now: now)
             return send(waiting, permits, to: id, isBusy: isBusy, before: accounts.operations.nextNumber, now: now)
         }
-        let callID: CallID? = waiting.callID
+        let callID: CallID? = nextCallID(of: waiting)
         var call = LoggedCall([], reserving: Reserved(by: waiting.request, permits: permits, in: directory))
         call.permits.reserveCapacity(permits.count)
         permits.span.forEachInPlace { _, permit in
@@ -124,11 +137,20 @@ struct DirectCalls: ~Copyable {
         } else {
             underWay.insert((1, sent.next), as: id)
         }
+        let callID: CallID? = nextCallID(of: waiting)
         let request: AccountRequest =
             permits.isEmpty
-            ? question(waiting.request, waiting.need, to: id, as: waiting.callID, of: waiting, isBusy: isBusy)
-            : question(permits[0].request, permits[0].need, to: id, as: waiting.callID, of: waiting, isBusy: isBusy)
+            ? question(waiting.request, waiting.need, to: id, as: callID, of: waiting, isBusy: isBusy)
+            : question(permits[0].request, permits[0].need, to: id, as: callID, of: waiting, isBusy: isBusy)
         add(.request(request), Sent(waiting: waiting, permits: permits, account: id, since: now), before: follower)
+    }
+
+    /// The id of the call that leaves next.
+    @inline(__always)
+    private func nextCallID(of waiting: WaitingRequest) -> CallID? {
+        guard var id = waiting.callID else { return nil }
+        if waiting.request.mayBeWithdrawn { id.serial = max(1, UInt32(truncatingIfNeeded: serialBase &+ sent.next)) }
+        return id
     }
 
     /// What the log is asked about one permit of a call. A call that may only be replayed counts nothing.
@@ -173,7 +195,7 @@ struct DirectCalls: ~Copyable {
         keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
     ) {
         guard let call = sent.take(number), let waiting = call.waiting else { return }
-        if !call.isLate { waitingCount -= 1 }
+        if call.isLate { lateCount -= 1 } else { waitingCount -= 1 }
         switch outcome {
         case .answer(let answer):
             guard let id = call.account else {
@@ -183,7 +205,7 @@ struct DirectCalls: ~Copyable {
             let at: Int = underWay.place(of: id)!
             if underWay[at: at].count > 1 { underWay[at: at].count -= 1 } else { underWay.removeValue(forKey: id) }
             defer { accounts.resume(id, keys: &keys, store: store, now: now) }
-            // The id of a late call stays in the log, for its repeat or its undo.
+            // The node withdraws a late call that has an id.
             guard !call.isLate else { return }
             if answer.result == .postponed {
                 let key: KeyBytes = call.permits.first?.request.keyBytes ?? waiting.request.keyBytes
@@ -197,7 +219,7 @@ struct DirectCalls: ~Copyable {
                     now: now)
             }
         case .call(let whole) where call.isLate:
-            // Its caller was told that nobody could decide. With an idempotency key, it stays for the repeat.
+            // Its caller was told that nobody could decide. With an idempotency key, the node withdraws it.
             guard whole.reservation == .admitted, waiting.request.idempotencyKey == nil, call.permits.needTheLog,
                 case .reserve(let id, _, _)? = waiting.request.joint?.kind
             else { return }
@@ -348,6 +370,7 @@ struct DirectCalls: ~Copyable {
         for number in sent.numbers where sent[number]?.isLate == false {
             guard let waiting = sent[number]?.waiting, waiting.deadline <= now else { continue }
             sent[number]?.isLate = true
+            lateCount += 1
             waitingCount -= 1
             callers.decideAlone(waiting, cause: .timeout)
         }

@@ -27,6 +27,7 @@ extension Semantics {
         }
         if format <= 15 {
             lacksAudit = true
+            forgetsLateUndos = true
             keepsOwnQuotas = true
             keepsWindowOfTrial = true
             ignoresReachedCaps = true

@@ -28,15 +28,11 @@ struct UndoStep {
         guard
             undo.asAcquire.use != .refuse || invocations.contains(where: { calls.ids.entry($0.call, at: clock) != nil })
         else { return .answer(AccountAnswer(books.now.semantics.lackOfIDs)) }
-        // A key that has only a rate has nothing on a bill, and so cannot say that the call is off it.
-        let billed: [Int] = invocations.indices.filter {
-            calls.ids.claim(invocations[$0].call, at: clock)?.claim.receipt.tokens ?? 0 > 0
-        }
+        let billed: [Int] = TakeBack.billedKeys(among: invocations.map(\.call), calls, at: clock)
         // The id of a former caller belongs to a later call now.
         let isCaller: Bool = invocations.contains { $0.standing(in: calls.ids, at: clock) == .caller }
         let all: [UndoOutcome] = invocations.indices.map { leave(key: $0, &books, &calls) }
-        let outcomes: [UndoOutcome] = billed.isEmpty ? all : billed.map { all[$0] }
-        let outcome: UndoOutcome = outcomes.contains(.undone) ? .undone : outcomes.first(where: \.isKept) ?? .unknown
+        let outcome: UndoOutcome = TakeBack.outcome(of: all, billed: billed)
         // The id is free again, under all keys. That of a cancelled reservation stays, to say so.
         for id in invocations.map(\.call) where outcome == .undone && isCaller {
             if calls.ids.entry(id, at: clock).flatMap(ending) != .cancelled { calls.ids.set(id, to: nil) }
@@ -53,31 +49,18 @@ struct UndoStep {
     private func leave(key i: Int, _ books: inout Books, _ calls: inout CallMemory) -> UndoOutcome {
         let (id, clock): (BucketID, ClusterClock) = (invocations[i].call, books.now.clock)
         guard let entry = calls.ids.entry(id, at: clock) else { return .unknown }
-        guard let (claim, age) = calls.ids.claim(id, at: clock) else { return .replayed }
+        guard let (claim, age) = calls.ids.claim(id, at: clock), claim.attempt != 0 else { return .replayed }
         guard age * 1_000_000_000 <= Invocation.life else { return .tooLate }
         let standing: Invocation.Standing = invocations[i].standing(in: calls.ids, at: clock)
         guard standing == .caller else { return standing == .formerCaller ? .undone : .unknown }
-        let ending: RememberedCalls.Ending = ending(of: entry)!
-        if ending == .committed || ending == .expiredAfterProgress { return .committed }
-        if ending == .cancelled { return .undone }
+        let back = TakeBack(
+            id: id, receipt: claim.receipt, reservation: entry.ending(of: undo.asReservation).map { _ in entry.result },
+            ending: ending(of: entry)!)
+        if let outcome = back.settledOutcome { return outcome }
         guard claim.callers == 1 else {
             if claim.callers < .max { calls.ids.update(id, at: clock) { $1!.callers -= 1 } }
             return .replayed
         }
-        // The other keys then find it cancelled.
-        if ending == .none, entry.ending(of: undo.asReservation) != nil {
-            _ = ReturnStep.end(reservation: entry.result, actual: .all(0), as: .undo, &books, &calls)
-            return .undone
-        }
-        // No late commit may bill the call again.
-        if ending != .none { books.expired.remove(entry.result) }
-        if ending == .expiredUnused { return .undone }
-        var account: Account = books.load(undo.keys[i].account, rule: undo.keys[i].rule)
-        books.noteHolds(of: &account)
-        let outcomes: [UndoOutcome] = calls.parts(of: claim.receipt, ofCall: id, at: clock).map {
-            Returns(at: books.now).undo($0, of: &account)
-        }
-        books.save(account, as: Journal.Cause(.undo, note: undo.note))
-        return outcomes.contains(.undone) ? .undone : outcomes.first ?? .undone
+        return back.apply(to: undo.keys[i], note: undo.note, &books, &calls)
     }
 }

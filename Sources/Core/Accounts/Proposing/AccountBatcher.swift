@@ -75,7 +75,7 @@ package struct AccountBatcher: Sendable {
                 true
             case .change, .setClock, .readClock, .acknowledge, .changeJournal:
                 now - since > timeouts.change
-            case .putBack, .giveUp, .drains: false
+            case .putBack, .giveUp, .withdraw, .drains: false
             }
         }
     }
@@ -279,6 +279,7 @@ package struct AccountBatcher: Sendable {
         _ request: inout AccountRequest, by table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> Bool {
         if request.note != nil, !table.hasJournal(request.limits.rule ?? 0) { request.note = nil }
+        if table.semantics.lacksAudit { request.id?.serial = 0 }
         if request.want > 0, !table.lends(to: request, drift: context.drift) { request.want = 0 }
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)),
@@ -374,16 +375,19 @@ package struct AccountBatcher: Sendable {
         return due
     }
 
-    /// The ``LeftoverBatches`` of this process, which must propose nothing afterwards.
+    /// The ``LeftoverBatches`` of this process, which must propose nothing afterwards. So it will give no verdict on
+    /// the attempts that are in flight, and withdraws them.
     package func leftovers(applied: LogIndex) -> [AccountBatch] {
-        var batches: [(number: UInt64, pending: [Pending])] = inFlight.map { ($0.number, $0.pending) }
-        let size: Int = Self.maximumBytes / 1_024
-        for (number, start) in zip(nextBatch..., stride(from: 0, to: queue.count, by: size)) {
-            batches.append((number, Array(queue[start...].prefix(size))))
+        var batches: [(number: UInt64, operations: [AccountOperation])] = inFlight.map { ($0.number, $0.operations) }
+        let unsent: [AccountOperation] =
+            queue.map(\.operation) + inFlight.flatMap(\.operations).compactMap(Withdrawal.init).map { .withdraw($0) }
+        let size: Int = Self.maximumBytes / 2_048
+        for (number, start) in zip(nextBatch..., stride(from: 0, to: unsent.count, by: size)) {
+            batches.append((number, Array(unsent[start...].prefix(size))))
         }
         var room: Int = LeftoverBatches.maximumOperations
-        return batches.compactMap { number, pending in
-            let kept: [AccountOperation] = Array(pending.map(\.operation).filter(\.returnsTokens).prefix(room))
+        return batches.compactMap { number, operations in
+            let kept: [AccountOperation] = Array(operations.filter(\.returnsTokens).prefix(room))
             room -= kept.count
             var batch = AccountBatch(proposer: process, number: number, after: applied, operations: kept)
             // It gets a real one when it is proposed. Only the last bytes of a message can do without any.
@@ -425,11 +429,22 @@ package struct AccountBatcher: Sendable {
         return callers
     }
 
-    /// Handles a snapshot, which does not say what became of the batches that it contains.
+    /// Handles a snapshot, which does not say what became of the batches that it contains. So their attempts get no
+    /// verdict, and are withdrawn.
     package mutating func restored(_ table: borrowing AccountTable) -> [(caller: Caller, outcome: AccountOutcome)] {
         let last: UInt64 = table.lastBatch(of: process)
         let lost: [Pending] = inFlight.filter { $0.number <= last }.flatMap(\.pending)
         inFlight.removeAll { $0.number <= last }
+        for pending in lost {
+            let own: Withdrawal? = if case .withdraw(let withdrawal) = pending.operation { withdrawal } else { nil }
+            guard let operation = (own ?? Withdrawal(of: pending.operation)).map(AccountOperation.withdraw) else {
+                continue
+            }
+            _ = add(
+                Pending(
+                    operation: operation, caller: .nobody, since: pending.since, takes: AccountBudget.Amounts(),
+                    account: operation.account, onlyTakes: false))
+        }
         return fail(lost)
     }
 
@@ -492,7 +507,7 @@ extension AccountRequest {
     fileprivate var hasAutomaticID: Bool { id?.key.isAutomatic == true }
 
     /// Its size in a log entry at most.
-    fileprivate var maximumBytes: Int { 232 + (key?.count ?? 0) + (note?.byteCount ?? 0) }
+    fileprivate var maximumBytes: Int { 236 + (key?.count ?? 0) + (note?.byteCount ?? 0) }
 
     /// What a new key takes of the budget.
     fileprivate var places: Int {
@@ -523,6 +538,7 @@ extension AccountOperation {
         case .end(_, let actual, _, let labels): 224 + 9 * (actual.list?.count ?? 0) + (labels?.byteCount ?? 0)
         case .progress(_, .each(let list)): 64 + 9 * list.count
         case .undo(let undo): 1_024 + 24 * undo.keys.count
+        case .withdraw(let withdrawal): 1_024 + 24 * withdrawal.keys.count
         case .request(let request): request.maximumBytes
         default: 224 + keyBytes
         }

@@ -1,6 +1,7 @@
 package import MillraceLimiterCore
 
-/// The tokens that a node's earlier processes could not return before they stopped, because they had no majority.
+/// The tokens that a node's earlier processes could not return before they stopped, because they had no majority, and
+/// the attempts that they could not withdraw.
 ///
 /// Each batch keeps its proposer and its number, so the log applies it at most once. But the log takes none after a
 /// batch of a later process, so they go first.

@@ -89,7 +89,7 @@ struct CallMemory: Sendable {
             receipt: receipt, isGrant: isGrant, at: now)
     }
 
-    /// `id` is its identity. With a `receipt`, a call that has an attempt can be undone.
+    /// `id` is its identity. With a `receipt`, a call that names its invocation or its attempt can be taken back.
     mutating func remember(
         _ call: CallID, as id: BucketID, under policy: AccountPolicy?, result: UInt64, receipt: Receipt?,
         isGrant: Bool = false, at now: Moment
@@ -97,13 +97,13 @@ struct CallMemory: Sendable {
         let life: Int64 = max(
             CallMemory.life(of: call, isCounted: receipt != nil, under: policy, at: now),
             isGrant ? IdempotencyKey.lifeOfGrants : 0)
-        if call.reservation != 0, let earlier = ids.claim(id, at: now.clock)?.claim.attempt, earlier != call.attempt,
-            case let former = Invocation(call: id, attempt: earlier), !former.isMarked(in: ids, at: now.clock)
+        if call.reservation != 0, let earlier = ids.claim(id, at: now.clock)?.claim.attempt, earlier != 0,
+            earlier != call.attempt, case let former = Invocation(call: id, attempt: earlier),
+            !former.isMarked(in: ids, at: now.clock)
         {
             former.end(as: .undone, fingerprint: call.fingerprint, in: &ids, at: now.clock)
         }
-        let claim: RememberedCalls.Claim? =
-            call.attempt == 0 ? nil : receipt.map { RememberedCalls.Claim(receipt: $0, attempt: call.attempt) }
+        let claim: RememberedCalls.Claim? = receipt.flatMap { RememberedCalls.Claim($0, of: call, at: now) }
         ids.add(
             id, fingerprint: call.fingerprint, result: result, claim: claim, life: life, isGrant: isGrant, at: now.clock
         )
@@ -114,7 +114,10 @@ struct CallMemory: Sendable {
         let hour: Int64 = IdempotencyKey.lifeOfAutomatic
         let usual: Int64 = policy?.rememberIdsFor ?? (now.semantics.keepsIDsAlike ? hour : IdempotencyKey.defaultLife)
         guard now.isAutomatic(call.key) else { return usual }
-        return isCounted && call.attempt == 0 ? IdempotencyKey.lives.lowerBound : min(usual, hour)
+        guard isCounted else { return min(usual, hour) }
+        guard call.attempt != 0 else { return IdempotencyKey.lives.lowerBound }
+        // In the second hour, an undo learns that it is too late.
+        return min(usual, now.semantics.forgetsLateUndos ? hour : hour + Invocation.life)
     }
 
     /// Forgets the calls with these automatic ids. What they have counted stays.
@@ -144,15 +147,15 @@ struct CallMemory: Sendable {
     /// Keeps a receipt for each permit of a call that has named one key under several plans, so that an undo finds
     /// each plan's row. They follow the call's own identity.
     mutating func remember(partsOf request: borrowing AccountRequest, countedBy rulings: [Ruling], at now: Moment) {
-        guard let call = request.id, call.use == .record, call.attempt != 0 else { return }
+        guard let call = request.id, call.use == .record else { return }
         let id: BucketID = CallMemory.identity(of: call.key, in: request.account, at: now)
         for (i, ruling) in rulings.enumerated() {
             var receipt = Receipt(time: now.time)
             receipt.add(ruling, at: now)
+            guard let claim = RememberedCalls.Claim(receipt, of: call, at: now) else { return }
             ids.add(
-                CallMemory.identity(ofPart: i, of: id), fingerprint: call.fingerprint, result: 0,
-                claim: RememberedCalls.Claim(receipt: receipt, attempt: call.attempt), life: 2 * Invocation.life,
-                at: now.clock)
+                CallMemory.identity(ofPart: i, of: id), fingerprint: call.fingerprint, result: 0, claim: claim,
+                life: 2 * Invocation.life, at: now.clock)
         }
     }
 
@@ -168,6 +171,15 @@ struct CallMemory: Sendable {
         return parts.isEmpty ? [receipt] : parts.filter { $0.tokens > 0 }
     }
 
+    /// Forgets a call and the receipts of its permits. An automatic id is free only once nothing of it is left.
+    mutating func forget(_ id: BucketID, at clock: ClusterClock) {
+        ids.set(id, to: nil)
+        for part in (0...).lazy.map({ CallMemory.identity(ofPart: $0, of: id) }) {
+            guard ids.entry(part, at: clock) != nil else { return }
+            ids.set(part, to: nil)
+        }
+    }
+
     private static func identity(ofPart index: Int, of call: BucketID) -> BucketID {
         BucketID(high: call.high, low: call.low ^ UInt64(index + 1) << 48)
     }
@@ -177,6 +189,8 @@ struct CallMemory: Sendable {
         guard let call = request.id, !now.semantics.lacksUndo else { return nil }
         let invocation: Invocation = CallMemory.invocation(of: call, in: request.account, at: now)
         invocation.noteReplay(of: call, in: &ids, at: now.clock)
+        var attempts = Attempts(of: invocation.call, in: ids, at: now.clock)
+        attempts?.add(call, in: &ids, at: now.clock)
         return ids.entry(invocation.call, at: now.clock)?.ending(of: call)?.fate
     }
 
@@ -234,6 +248,15 @@ struct CallMemory: Sendable {
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
         try ids.read(from: &reader)
         try turns.read(from: &reader)
+    }
+}
+
+extension RememberedCalls.Claim {
+    /// Nil if the call can be neither undone nor withdrawn.
+    fileprivate init?(_ receipt: Receipt, of call: CallID, at now: borrowing Moment) {
+        let serial: UInt32 = now.semantics.lacksAudit ? 0 : call.serial
+        guard call.attempt != 0 || serial != 0 else { return nil }
+        self.init(receipt: receipt, attempt: call.attempt, serial: serial)
     }
 }
 

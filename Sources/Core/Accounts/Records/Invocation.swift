@@ -61,6 +61,11 @@ struct Invocation {
         }
     }
 
+    /// Removes the mark of its replay, because its call was withdrawn.
+    func forgetReplay(in ids: inout RememberedCalls, at clock: ClusterClock) {
+        if attempt != 0, ids.entry(mark, at: clock)?.result == Invocation.replayed { ids.set(mark, to: nil) }
+    }
+
     /// Leaves the tombstone that answers its later attempts and undos.
     func end(as outcome: UndoOutcome, fingerprint: UInt64, in ids: inout RememberedCalls, at clock: ClusterClock) {
         ids.add(mark, fingerprint: fingerprint, result: UInt64(outcome.rawValue), life: Invocation.life, at: clock)

@@ -47,17 +47,19 @@ struct RememberedCalls: Sendable {
         fileprivate func isOver(at second: UInt32, floor: UInt32) -> Bool { until < second || since < floor }
     }
 
-    /// What an undo needs beside a call's entry.
+    /// What an undo or a withdrawal needs beside a call's entry.
     struct Claim: Sendable, BitwiseCopyable {
         var receipt: Receipt
         /// How many invocations were told that it has passed, and have not undone it; `.max` if it stays for good.
         var callers: UInt16 = 1
-        /// The invocation that has counted the call.
+        /// The invocation that has counted the call; 0 if the call cannot be undone.
         let attempt: UInt32
+        /// The ``CallID/serial`` of the attempt that has counted it; 0 if the call cannot be withdrawn.
+        var serial: UInt32
     }
 
     private(set) var entries: ShardedTable<Entry> = ShardedTable()
-    /// The calls that can be undone are apart, so that the others take no more memory.
+    /// The calls that can be taken back are apart, so that the others take no more memory.
     private var claimed: ShardedTable<(entry: Entry, claim: Claim)> = ShardedTable()
     /// Older entries have gone early, because memory was short.
     private var floor: UInt32 = 0
@@ -72,7 +74,7 @@ struct RememberedCalls: Sendable {
         UInt32(clamping: (clock.steady + life) / 1_000_000_000)
     }
 
-    /// Its part of the budget. A call that can be undone counts one and a half times.
+    /// Its part of the budget. A call that can be taken back counts one and a half times.
     var count: Int { entries.count + claimed.count * 3 / 2 }
 
     /// How many of them are grants.
@@ -212,6 +214,7 @@ struct RememberedCalls: Sendable {
             if !now.semantics.lacksRows { writer.write(call.claim.receipt.plan) }
             writer.write(varying: Int64(call.claim.callers - 1))
             writer.write(call.claim.attempt)
+            if !now.semantics.lacksAudit { writer.write(call.claim.serial) }
         }
     }
 
@@ -223,7 +226,9 @@ struct RememberedCalls: Sendable {
             if receipt.credits > 0 { receipt.payer = try reader.read() }
             if !semantics.lacksRows { receipt.plan = try reader.read() }
             let callers: UInt16 = try UInt16(reader.readVarying(upTo: Int64(UInt16.max - 1))) + 1
-            try set(id, to: entry, claim: Claim(receipt: receipt, callers: callers, attempt: reader.read()))
+            let attempt: UInt32 = try reader.read()
+            let serial: UInt32 = try semantics.lacksAudit ? 0 : reader.read()
+            set(id, to: entry, claim: Claim(receipt: receipt, callers: callers, attempt: attempt, serial: serial))
         }
     }
 }

@@ -18,6 +18,8 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
     package var use: Use = .record
     /// The ``Attempt/bits`` of an acquire's or a reservation's invocation; 0 if it cannot be undone.
     package var attempt: UInt32 = 0
+    /// The number that its node has given this one attempt; 0 if it cannot be withdrawn. See ``Withdrawal``.
+    package var serial: UInt32 = 0
     /// The reservation that the call makes; 0 if it makes none.
     package private(set) var reservation: UInt64 = 0
 
@@ -80,17 +82,20 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
     package func encode(into writer: inout ByteWriter) {
         key.encode(into: &writer)
         writer.write(fingerprint)
-        writer.write((attempt == 0 ? 0 : 8) | use.rawValue << 1 | (reservation == 0 ? 0 : 1))
+        let names: UInt8 = (serial == 0 ? 0 : 16) | (attempt == 0 ? 0 : 8)
+        writer.write(names | use.rawValue << 1 | (reservation == 0 ? 0 : 1))
         if reservation != 0 { writer.write(reservation) }
         if attempt != 0 { writer.write(attempt) }
+        if serial != 0 { writer.write(serial) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingFailure) {
         (key, fingerprint) = (try IdempotencyKey(from: &reader), try reader.read())
         let bits: UInt8 = try reader.read()
-        guard let known = Use(rawValue: (bits & ~8) >> 1) else { throw DecodingFailure("an unknown use of an id") }
+        guard let known = Use(rawValue: (bits & ~24) >> 1) else { throw DecodingFailure("an unknown use of an id") }
         use = known
         if bits & 1 == 1 { reservation = try reader.read(UInt64.self, otherThan: 0) }
         if bits & 8 != 0 { attempt = try reader.read(UInt32.self, otherThan: 0) }
+        if bits & 16 != 0 { serial = try reader.read(UInt32.self, otherThan: 0) }
     }
 }

@@ -156,6 +156,9 @@ extension ByteWriter {
         case .undo(let undo):
             write(UInt8(21))
             undo.encode(into: &self)
+        case .withdraw(let withdrawal):
+            write(UInt8(31))
+            withdrawal.encode(into: &self)
         case .acknowledge(let last, let reader):
             write(UInt8(reader == JournalChange.defaultReader ? 22 : 24))
             write(last)
@@ -236,6 +239,7 @@ extension ByteReader {
         case 24: return try .acknowledge(through: read(), reader: readString(limit: JournalChange.maximumNameLength))
         case 25: return .changeJournal(try JournalChange(from: &self))
         case 26: return .release(try readAutomaticIDs())
+        case 31: return .withdraw(try Withdrawal(from: &self))
         case 6, 16: return try readEnd(kind: kind, labels: nil)
         case 27:
             guard let labels = try CallNote.read(from: &self), case let end = try read(UInt8.self),
