@@ -1,6 +1,7 @@
-import MillraceLimiterModel
 import MillraceModelRuns
 import Testing
+
+@testable import MillraceLimiterModel
 
 /// Calls that end after their rule or their key has changed under them.
 struct ChangedRuleTests {
