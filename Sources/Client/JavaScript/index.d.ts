@@ -589,6 +589,8 @@ export interface Usage {
   plan: string | null;
   per: string;
   start: string;
+  /** The window's start to the nanosecond, if that differs. */
+  exactStart?: string;
   /** The end of the window, or the time when the key last left this plan. */
   end: string;
   used: number;
@@ -654,6 +656,17 @@ export interface JournalLine {
   /** The change of the balance. */
   credits?: number;
   creditsAfter?: number;
+  /** The changes of these columns of the row. Lines of earlier releases lack them, and the next five. */
+  overage?: number;
+  fromCredits?: number;
+  /** The row's limit afterwards, and what a grant has added to it. */
+  limit?: number | null;
+  granted?: number;
+  /** The window's dates to the nanosecond. The start is there only if it differs from `window`. */
+  exactStart?: string;
+  windowEnd?: string;
+  /** When the key has left the row's plan. */
+  leftAt?: string;
   /** What a line of the kind "terms" has changed, with the names that HTTP uses. */
   terms?: Record<string, unknown>;
   /** What has caused a break. */
