@@ -199,7 +199,9 @@ package struct AccountTable: ~Copyable {
         {
             preconditionFailure("a wrong precedent: \(difference)")
         }
-        books.checking(request.account, rule: request.limits.rule) { followed.admit(request, &$0, &calls) }
+        books.checking(request.account, rule: request.limits.rule, credits: followed.paid) {
+            followed.admit(request, &$0, &calls)
+        }
     }
 
     private mutating func apply(_ operation: AccountOperation, at index: LogIndex, drift: DriftBound, isAnswered: Bool)

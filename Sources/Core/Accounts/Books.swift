@@ -104,13 +104,16 @@ struct Books: Sendable {
         rules.briefUntil[rule] = max(end, rules.briefUntil[rule] ?? 0)
     }
 
-    /// Lets a short way write a key into the tables, and then checks it as ``save(_:as:)`` does.
+    /// Lets a short way write a key into the tables, and then checks it as ``save(_:as:)`` does. The short way
+    /// means to spend `credits` of the key's balance.
     @inline(__always)
-    mutating func checking(_ id: BucketID, rule: UInt64?, _ write: (inout Books) -> Void) {
+    mutating func checking(_ id: BucketID, rule: UInt64?, credits: Int64, _ write: (inout Books) -> Void) {
         guard checksAccounts.load(ordering: .relaxed) else { return write(&self) }
         let old: Account = reloaded(load(id, rule: rule), isBefore: true)
+        var expected: Account = old
+        expected.addCredits(-credits)
         write(&self)
-        check(old, since: old)
+        check(expected, since: old)
     }
 
     /// The named keys, for ``check(since:)`` after a step of the clock. None in a release build.
