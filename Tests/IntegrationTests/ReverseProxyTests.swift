@@ -66,14 +66,16 @@ extension SystemTests {
             }
         }
 
-        @Test("A meter bills the requests that nginx has served, through redirects, a paused node and a killed one")
-        func bills() throws {
+        @Test(
+            "A meter bills the requests that nginx has served, through redirects, a paused node and a killed one",
+            arguments: ["", #","rate":"100/s","onLimit":{"delay":"1s"}"#])
+        func bills(more: String) throws {
             let port: Int = try FreePorts.take(1)[0]
             let app = try ChildProcess(
                 Tool.path("python3"), ["-c", Self.app, "\(port)"], output: "/dev/null", errors: "/dev/null")
             defer { app.destroy() }
             try ClusterHarness.run(nodes: 3) { cluster in
-                try cluster.apply(#"{"rules":[{"name":"web","quota":"1000/month"}]}"#)
+                try cluster.apply(#"{"rules":[{"name":"web","quota":"1000/month"\#(more)}]}"#)
                 let proxy = try ReverseProxy(
                     .nginx, nodes: cluster.nodes.map { ($0.host, $0.httpPort) }, token: "none", app: port,
                     keepsTimeouts: true)

@@ -417,7 +417,8 @@ public struct Holder: ~Copyable {
     ) {
         guard number < DirectCalls.firstNumber else {
             direct.receive(
-                outcome, to: number, accounts: &accounts, callers: &callers, keys: &keys, store: store, now: now)
+                outcome, to: number, accounts: &accounts, callers: &callers, turns: &turns, keys: &keys, store: store,
+                now: now)
             accounts.noteDirectCalls(unansweredSince: direct.unansweredSince)
             if case .ended(let ended?) = outcome { settle(ended, store: store, now: now) }
             return
@@ -528,6 +529,9 @@ public struct Holder: ~Copyable {
         for turn in ended {
             if let givenUp = turn.givenUp { giveUp(givenUp, store: store, now: now) }
             if let counted = turn.counted { accounts.putBack(counted) }
+            if let attempt = turn.withdrawal {
+                direct.withdraw(attempt, before: accounts.operations.nextNumber, now: now)
+            }
         }
         return !ended.isEmpty
     }

@@ -20,6 +20,9 @@ extension AccountTable {
         _modify { yield &books.journal }
     }
 
+    /// Whether all nodes can read renewals and withdrawals, so that they may be proposed.
+    var takesRenewalsAndWithdrawals: Bool { !semantics.lacksAudit }
+
     func hasJournal(_ rule: UInt64) -> Bool { books.rules.policies[rule]?.journal != nil }
 
     package func hash(ofRule name: String) -> UInt64 { books.now.hash(ofRule: name) }

@@ -2,13 +2,12 @@ import MillraceLimiterModel
 import MillraceModelRuns
 import Testing
 
-/// Renewals in figures that need no model. A key has a quota of 1, which is used, and 1,000 credits.
+/// Renewals in figures that need no model. A prepaid key has 1,000 credits.
 struct RenewalScriptTests {
-    private let run = ModelRun(Model.Rule("r", quotas: monthly(1)))
+    private let run = ModelRun(Model.Rule("r", quotas: monthly(0)))
 
     init() {
         run.change(.credit(1_000))
-        run.call(take(1))
         run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 1_000)], life: 60, billsProgress: true))
     }
 
@@ -21,7 +20,7 @@ struct RenewalScriptTests {
         }
         #expect(run.call(take(900)).status == .refused)
         run.call(.commit(id: 1, actual: 1_000))
-        #expect(run.look()?.quotas[0].used == 1_001 && run.disagreement == nil)
+        #expect(run.look()?.quotas[0].used == 1_000 && run.disagreement == nil)
     }
 
     @Test func aDeadStreamLosesThemAfterAMinute() {

@@ -6,7 +6,8 @@ import MillraceOperations
 ///
 /// A request that waits for its turn has its tokens already. The holder gives the turn up if the caller disconnects, or
 /// if this process stops before the turn is due. An embedded client keeps its own turns, so that they outlive its node.
-/// The turn of a call with an idempotency key is never given up: its repeat gets the rest of the wait.
+/// The turn of a call with an idempotency key is never given up: its repeat gets the rest of the wait. But no proxy
+/// undoes a call, so the node withdraws its attempt of a proxy's call instead.
 struct CallerTurns: ~Copyable {
     struct Turn {
         var number: UInt64
@@ -15,6 +16,8 @@ struct CallerTurns: ~Copyable {
         var isShort: Bool
         /// The operation that gives the turn up. It goes to the log, which outlives the owners when a cluster stops.
         var givenUp: GivenUpTurn?
+        /// For a proxy's call with an id, the operation that takes its place.
+        var withdrawal: Withdrawal?
         /// The tokens that an embedded client has counted in the key's quotas, perhaps from an allowance.
         var counted: AccountResult?
         /// Whether its caller has disconnected.
@@ -71,6 +74,16 @@ struct CallerTurns: ~Copyable {
         guard result.view.answer.rate != nil, decided.decision.hasTurn(for: request, now: now) else { return }
         let (id, account): (UInt64, BucketID) = (UInt64(result.view.answer.time), result.view.account.id)
         keep(GivenUpTurn(id, for: request, of: account, from: account, quotas: result.undoing), for: &decided, now: now)
+    }
+
+    /// Notes the turn of a proxy's call with an id, if it has one.
+    mutating func note(
+        _ withdrawal: Withdrawal, of request: PendingRequest, to decision: inout Decision, now: ClockTime
+    ) {
+        guard decision.hasTurn(for: request, now: now) else { return }
+        lastNumber += 1
+        keep(nil, named: lastNumber, counted: nil, in: &decision, now: now)
+        waiting[lastNumber]!.withdrawal = withdrawal
     }
 
     private mutating func keep(_ turn: GivenUpTurn, for decided: inout Holder.Decided, now: ClockTime) {

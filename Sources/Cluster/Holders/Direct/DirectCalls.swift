@@ -103,7 +103,7 @@ struct DirectCalls: ~Copyable {
             let isBusy: Bool = accounts.clearWay(to: id, isRequest: false, keys: &keys, store: store, now: now)
             return send(waiting, permits, to: id, isBusy: isBusy, before: accounts.operations.nextNumber, now: now)
         }
-        let callID: CallID? = nextCallID(of: waiting)
+        let callID: CallID? = self.callID(of: waiting, numbered: sent.next)
         var call = LoggedCall([], reserving: Reserved(by: waiting.request, permits: permits, in: directory))
         call.permits.reserveCapacity(permits.count)
         permits.span.forEachInPlace { _, permit in
@@ -137,7 +137,7 @@ struct DirectCalls: ~Copyable {
         } else {
             underWay.insert((1, sent.next), as: id)
         }
-        let callID: CallID? = nextCallID(of: waiting)
+        let callID: CallID? = self.callID(of: waiting, numbered: sent.next)
         let request: AccountRequest =
             permits.isEmpty
             ? question(waiting.request, waiting.need, to: id, as: callID, of: waiting, isBusy: isBusy)
@@ -145,11 +145,11 @@ struct DirectCalls: ~Copyable {
         add(.request(request), Sent(waiting: waiting, permits: permits, account: id, since: now), before: follower)
     }
 
-    /// The id of the call that leaves next.
+    /// The id of a call in the operation with this number.
     @inline(__always)
-    private func nextCallID(of waiting: WaitingRequest) -> CallID? {
+    private func callID(of waiting: WaitingRequest, numbered number: UInt64) -> CallID? {
         guard var id = waiting.callID else { return nil }
-        if waiting.request.mayBeWithdrawn { id.serial = max(1, UInt32(truncatingIfNeeded: serialBase &+ sent.next)) }
+        if waiting.request.mayBeWithdrawn { id.serial = max(1, UInt32(truncatingIfNeeded: serialBase &+ number)) }
         return id
     }
 
@@ -180,6 +180,24 @@ struct DirectCalls: ~Copyable {
         sent.append(call)
     }
 
+    /// Takes back an attempt whose turn its caller has not waited for.
+    mutating func withdraw(_ attempt: Withdrawal, before follower: UInt64, now: ClockTime) {
+        add(.withdraw(attempt), Sent(waiting: nil, since: now), before: follower)
+    }
+
+    /// Nil unless the call is a proxy's, may wait for a turn, and has passed. Clients undo their own calls.
+    private func withdrawal(
+        ofProxy waiting: WaitingRequest, to id: BucketID, numbered number: UInt64, after outcome: AccountOutcome
+    ) -> Withdrawal? {
+        guard waiting.request.maximumWait > 0, waiting.request.attempt == nil,
+            waiting.request.idempotencyKey?.isAutomatic == true
+        else { return nil }
+        let attempt: CallID? = callID(of: waiting, numbered: number)
+        let asked: AccountRequest = question(
+            waiting.request, waiting.need, to: id, as: attempt, of: waiting, isBusy: false)
+        return Withdrawal(of: .request(asked), after: outcome)
+    }
+
     var hasUnsent: Bool { !unsent.isEmpty }
 
     mutating func takeUnsent() -> OutgoingOperations.Direct { unsent.takeAll() }
@@ -192,7 +210,7 @@ struct DirectCalls: ~Copyable {
     /// Takes the one outcome of an operation.
     mutating func receive(
         _ outcome: AccountOutcome, to number: UInt64, accounts: inout OpenAccounts, callers: inout Callers,
-        keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
+        turns: inout CallerTurns, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
     ) {
         guard let call = sent.take(number), let waiting = call.waiting else { return }
         if call.isLate { lateCount -= 1 } else { waitingCount -= 1 }
@@ -211,7 +229,12 @@ struct DirectCalls: ~Copyable {
                 let key: KeyBytes = call.permits.first?.request.keyBytes ?? waiting.request.keyBytes
                 accounts.repeatLater(direct: waiting, at: id, key: key, now: now)
             } else if call.permits.isEmpty {
+                guard let withdrawal = withdrawal(ofProxy: waiting, to: id, numbered: number, after: outcome) else {
+                    return decide(waiting, by: answer, accounts: &accounts, callers: &callers, keys: &keys, now: now)
+                }
+                let request: PendingRequest = waiting.request
                 decide(waiting, by: answer, accounts: &accounts, callers: &callers, keys: &keys, now: now)
+                callers.amendLastDecision { turns.note(withdrawal, of: request, to: &$0.decision, now: now) }
             } else {
                 let whole = LoggedCall.Outcome(permits: [answer], reservation: nil)
                 decide(

@@ -198,7 +198,8 @@ package struct AccountBatcher: Sendable {
                 call.use = .check
                 operation = .end(reservation: id, actual: actual, id: call, labels: labels)
             }
-        case .renew where table.semantics.lacksAudit: return AccountOutcome(.notUpgraded, of: operation)
+        case .renew, .withdraw:
+            guard table.takesRenewalsAndWithdrawals else { return AccountOutcome(.notUpgraded, of: operation) }
         case .undo(var undo):
             if budget.hasID(besides: recentIDs.count(of: undo.keys[0].rule, at: now)) {
                 takes.ids = 1
@@ -279,7 +280,7 @@ package struct AccountBatcher: Sendable {
         _ request: inout AccountRequest, by table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> Bool {
         if request.note != nil, !table.hasJournal(request.limits.rule ?? 0) { request.note = nil }
-        if table.semantics.lacksAudit { request.id?.serial = 0 }
+        if !table.takesRenewalsAndWithdrawals { request.id?.serial = 0 }
         if request.want > 0, !table.lends(to: request, drift: context.drift) { request.want = 0 }
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)),

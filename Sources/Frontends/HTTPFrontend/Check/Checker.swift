@@ -81,13 +81,18 @@ final class Checker: Sendable {
         let answer = DecisionAnswer(
             rule: request.rule, bucket: bucket, hasLegacyHeaders: acquirer.hasLegacyHeaders,
             visitorRefusal: request.refusal)
-        // A call with an id keeps its turn when its visitor leaves, and no proxy would undo it.
-        guard directory.isMetered(bucket), bucket.maximumWait == 0, let id = request.id,
+        guard directory.isMetered(bucket), Checker.canWithdrawTurns(of: bucket), let id = request.id,
             let given = Invocation(ofProxy: id, for: bucket.id)
         else { return acquirer.step(taking: 1, key: key, drift: directory.drift, answer: answer) }
         return acquirer.step(
             taking: 1, key: key, drift: directory.drift, answer: answer, by: given.used(by: directory) { _ in true },
             note: directory.hasJournal(bucket) ? given.note() : nil)
+    }
+
+    /// Whether a visitor who leaves the queue is taken off the bill although its call has an id. That needs the id for
+    /// the whole wait, and a node withdraws no call that `onIsolation` could admit.
+    private static func canWithdrawTurns(of bucket: RequestedBucket) -> Bool {
+        bucket.maximumWait == 0 || bucket.maximumWait < IdempotencyKey.lives.lowerBound && bucket.onIsolation != .allow
     }
 
     /// The proxy's token; nil if the node knows none of those in the request.
