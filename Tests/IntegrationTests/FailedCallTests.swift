@@ -87,7 +87,10 @@ extension SystemTests {
                     .nginx, nodes: Array(repeating: (leader.host, leader.httpPort), count: 3), token: "none", app: port)
                 let isUp: Bool = eventually(within: 60) { (try? proxy.ask(from: "127.0.0.9"))?.status == 200 }
                 try #require(isUp, "\(proxy.log)")
-                try outage(of: cluster) { _ in #expect(try proxy.ask(from: "127.0.0.8").status == 500) }
+                try outage(of: cluster) { _ in
+                    let answer: HTTPAnswer = try proxy.ask(from: "127.0.0.8")
+                    #expect(answer.status == 500)
+                }
                 #expect(eventually(within: 10) { (try? lines(of: "127.0.0.8", in: cluster)) == ["call", "undo"] })
                 #expect(try used(by: "127.0.0.8", in: cluster) == 0)
             }
