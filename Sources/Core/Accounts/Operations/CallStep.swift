@@ -47,7 +47,10 @@ struct CallStep {
                 result.outcome.reservation = .undecided(.overloaded)
                 return result
             }
-            if reserved != nil { result.outcome.reservation = .admitted }
+            if let reserved {
+                result.outcome.reservation = .admitted
+                for i in accounts.indices { LateCharge.keepName(of: &accounts[i], for: reserved, at: books.now) }
+            }
         }
         books.drop(decision.dropped)
         notify(of: requests, keys: keys, reserves: reserved != nil, result, &accounts, &books)

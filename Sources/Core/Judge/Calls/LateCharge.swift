@@ -26,6 +26,16 @@ package struct LateCharge {
         self.drift = drift
     }
 
+    /// Keeps a key's name until a new reservation has expired. A short window would otherwise lose it before, and a
+    /// late commit would then count on no bill.
+    package static func keepName(of account: inout Account, for reserved: Reserved, at now: Moment) {
+        let until = UInt32(keeping: now.time, for: max(reserved.life, JointCall.maximumLife) + ClusterClock.tolerance)
+        guard account.name?.usedUntil ?? .max < until, !now.semantics.chargesLateCommitsNow,
+            account.policy?.periods.contains(where: { !$0.isSliding }) == true
+        else { return }
+        account.name?.usedUntil = until
+    }
+
     /// Returns the tokens that open windows have got, or nil if the key's next window cannot open yet.
     package func apply(to account: inout Account) -> Int64? {
         guard let limits = part.limits else { return tokens }
