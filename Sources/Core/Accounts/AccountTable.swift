@@ -163,7 +163,8 @@ package struct AccountTable: ~Copyable {
         -> AccountOutcome?
     {
         if let followed = precedents.follow(request, as: identity, books, calls, at: books.now) {
-            admit(request, by: followed, drift: drift)
+            compare(followed, about: request, drift: drift)
+            admit(request, by: followed)
             return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
         }
         guard let increment = Increment(for: request, books, plain, at: books.now.clock) else { return nil }
@@ -184,21 +185,26 @@ package struct AccountTable: ~Copyable {
             else { return nil }
             found.append(followed)
         }
-        call.permits.span.forEachInPlace { admit($1, by: found[$0], drift: drift) }
+        // The judge sees all permits before it remembers the call's id.
+        call.permits.span.forEachInPlace { compare(found[$0], about: $1, drift: drift) }
+        call.permits.span.forEachInPlace { admit($1, by: found[$0]) }
         guard isAnswered else { return .unheard }
         let answers: [AccountAnswer] = found.indices.map { found[$0].answer(to: call.permits[$0], at: books.now.clock) }
         return .call(LoggedCall.Outcome(permits: answers, reservation: nil))
     }
 
+    /// Traps in a debug build if the judge would do anything else.
     @inline(__always)
-    private mutating func admit(
-        _ request: borrowing AccountRequest, by followed: borrowing UsualCall, drift: DriftBound
-    ) {
+    private func compare(_ followed: borrowing UsualCall, about request: borrowing AccountRequest, drift: DriftBound) {
         if _isDebugAssertConfiguration(),
             let difference = followed.difference(fromJudgeOf: copy request, books, calls, drift: drift)
         {
             preconditionFailure("a wrong precedent: \(difference)")
         }
+    }
+
+    @inline(__always)
+    private mutating func admit(_ request: borrowing AccountRequest, by followed: borrowing UsualCall) {
         books.checking(request.account, rule: request.limits.rule, credits: followed.paid) {
             followed.admit(request, &$0, &calls)
         }
