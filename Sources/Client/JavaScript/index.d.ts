@@ -276,7 +276,7 @@ export interface KeyUsageOptions extends CallOptions {
 }
 
 export interface UsageOptions extends ListOptions, KeyUsageOptions {
-  /** In place of `since`: "previous" lists each key's last ended window. */
+  /** In place of `since`: "previous" lists the windows that have ended in the last period. */
   window?: "current" | "previous" | undefined;
 }
 
@@ -330,6 +330,8 @@ export interface Decision {
   refusedBy?: "rate" | "quota" | "block";
   /** The period of the quota that has refused, such as "month". */
   per?: string;
+  /** The key lacks overage: it has reached its cap, or the most that its plan allows. */
+  capped?: boolean;
   /** In a refusal, the items of the `RateLimit` field that have refused, such as "api/month". */
   violatedPolicies?: string[];
   /** In a call with permits, the rule of the permit that the numbers describe. */
@@ -557,6 +559,8 @@ export interface PastRefusal {
   refusedBy: "rate" | "quota" | "block" | "room";
   /** The period of the quota that has refused, such as "month", if the node knows it. */
   per?: string;
+  /** The key has lacked overage after that quota. */
+  capped?: boolean;
   cost: number;
 }
 
@@ -611,10 +615,12 @@ export interface Notice {
   per: string;
   /** When the window ends. */
   end: string;
-  /** The share that is reached; 0 in a notice of credits. */
+  /** The share that is reached; 0 in a notice of credits or of a cap. */
   percent: number;
   /** In a notice of credits, the level to which the balance has fallen. */
   credits?: number;
+  /** If a call was refused for lack of overage, the most that the key may have. */
+  cap?: number;
   /** Set if a quota has refused a call. The key need not have reached the share or the level then. */
   refused?: true;
   at: string;
