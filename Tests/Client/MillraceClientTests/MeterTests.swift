@@ -2,6 +2,7 @@ import MillraceBasics
 import MillraceHolders
 import MillraceLimiterCore
 import MillraceServer
+import Synchronization
 import TestSupport
 import Testing
 
@@ -85,10 +86,12 @@ import Testing
                 #expect(try await eventually { try await used("renewed") == 0 })
 
                 let usual = try await client.reserve("api", key: "usual", cost: 5).reservation
-                let later: ClockTime = client.path.clock() + 10 * second
-                #expect(client.driver.renewals.withLock { $0.takeDue(now: later).count } == 1)
+                func renewals(after seconds: Int64) -> Int {
+                    client.driver.renewals.withLock { $0.takeDue(now: client.path.clock() + seconds * second).count }
+                }
+                #expect(renewals(after: 10) == 1)
                 try usual?.commit(2)
-                #expect(client.driver.renewals.withLock { $0.takeDue(now: later + 10 * second).isEmpty })
+                #expect(renewals(after: 30) == 0)
             }
         }
     }
