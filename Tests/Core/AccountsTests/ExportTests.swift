@@ -196,15 +196,15 @@ struct ExportTests {
         #expect(bill(withCall: false) == expected)
     }
 
-    @Test func aReturnRepaysTheCreditsThatAGrantHasRoomFor() {
+    @Test func aReturnRepaysNoCreditsFromBeforeAGrant() {
         var ledger = Ledger(api)
         ledger.change(.credit(5))
         ledger.take(105)
         ledger.change(.grant(20))
         let answer = ledger.take(8)
         _ = ledger.apply(.putBack(AccountReturn(8, of: ledger.account("k"), ledger.limits(), countedBy: answer)))
-        #expect(ledger.usage(.current).map { [$0.used, $0.fromCredits] } == [[105, 0]])
-        #expect(ledger.take(0).particulars?[0].credits == 5)
+        #expect(ledger.usage(.current).map { [$0.used, $0.fromCredits] } == [[105, 5]])
+        #expect(ledger.take(0).particulars?[0].credits == 0)
     }
 
     @Test func olderAccountsGetTheirNamesEvenFromARefusal() {

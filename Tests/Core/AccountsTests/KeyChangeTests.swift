@@ -11,15 +11,15 @@ struct KeyChangeTests {
         try! Plan(name: "pro", quotas: [quota(100)]), try! Plan(name: "office", isUnlimited: true),
     ]
 
-    @Test func aStoredPlanWinsAndKeepsTheUsage() {
+    @Test func aStoredPlanWinsAndEachPeriodKeepsItsOwnUsage() {
         var ledger = Ledger(rule(quota(10, .calendar(.day)), plans: plans))
         #expect(ledger.ask(20).admitted == 10)
         #expect(ledger.ask(5, plan: "office").admitted == 5)
         ledger.change(.plan("pro"))
         let answer = ledger.ask(200, plan: "office")
-        #expect(answer.admitted == 90 && answer.isPlanStored && answer.plan == PlanID(name: "pro"))
+        #expect(answer.admitted == 100 && answer.isPlanStored && answer.plan == PlanID(name: "pro"))
         ledger.follow([rule(quota(120, .calendar(.day)))])
-        #expect(ledger.ask(200).admitted == 20)
+        #expect(ledger.ask(200).admitted == 110)
     }
 
     @Test func aRequestWithAnUnknownPlanChangesNothing() {
