@@ -186,7 +186,7 @@ struct Spending {
             guard let limit = judged.map({ $0.limits[counter]! }).max() else { continue }
             // What an earlier plan's quota has not paid for takes nothing of this one.
             let earlier: Int = all.filter { $0.time < start }.reduce(0) { sum, entry in
-                let most: Int = counter.slides ? .max : entry.least[counter] ?? .max
+                let most: Int = counter.slides ? .max : entry.limits[counter] == nil ? 0 : entry.least[counter]!
                 return max(sum, min(sum + entry.tokens, most))
             }
             let overage: Int = judged.map(\.overage).max()!
