@@ -15,6 +15,10 @@ _ticks = itertools.count()
 _lock = threading.Lock()
 
 
+def end_of(window):
+    return FEBRUARY if window == JANUARY else MARCH
+
+
 class MockJournal:
     """It is an answer of `MockNodes`. It has one rule, `api`."""
 
@@ -28,6 +32,8 @@ class MockJournal:
         self.used, self.from_credits, self.credits = {}, {}, {}
         self.by_plan = {}
         """For a key and window, the usage under named plans."""
+        self.columns = {}
+        """For a key and window, the columns of the export that differ from the usual ones."""
         self.rule = {"name": "api", "journal": "month", "quota": [{"per": "month"}]}
         self.window = JANUARY
         self.page_size = 10000
@@ -127,9 +133,11 @@ class MockJournal:
             plans = self.by_plan.get((key, start), Counter())
             paid = self.from_credits[key, start]
             for plan, used in {None: total - plans.total(), **plans}.items():
-                if used and (FEBRUARY if start == JANUARY else MARCH) > since:
+                if used and end_of(start) > since:
                     name = key.replace("\\x00", "\0")
-                    rows.append({"key": name, "plan": plan, "start": start, "used": used, "fromCredits": paid})
+                    row = {"key": name, "plan": plan, "start": start, "end": end_of(start), "used": used}
+                    row |= {"fromCredits": paid, "limit": 100, "final": False, "overage": 0}
+                    rows.append(row | self.columns.get((key, start), {}))
                     paid = 0
         return 200, {"usage": rows, "next": None, **self.export_fields}
 

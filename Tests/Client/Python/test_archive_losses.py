@@ -141,9 +141,9 @@ def test_it_finds_the_credits_that_a_repair_by_the_lost_sum_has_made():
 
 def test_only_calls_before_the_replay_can_have_used_a_quota_twice():
     lost, present = [("call", "a", 0, 90)], [("call", "b", -5, 40), ("replay", "a", 0, 90), ("call", "c", 0, 7)]
-    assert loss([], lost, present).double_quota == {WINDOW: 40}
-    assert loss([], lost, present, balance=30).double_quota == {WINDOW: 25}
-    assert loss([], lost, [*present, ("replay", "lost-quota", -30, 30)]).double_quota == {}
+    found = loss([], lost, present, balance=30)
+    assert ([(calls.window, calls.tokens) for calls in found.double_quota], found.balance) == ([(WINDOW, 40)], 25)
+    assert loss([], lost, [*present, ("replay", "lost-quota", -30, 30)]).double_quota == []
 
 
 def test_an_expiry_that_a_second_restore_has_lost_does_not_bring_the_reservations_labels_back():
@@ -178,7 +178,8 @@ def test_lost_terms_come_back_unless_they_have_changed_since(lost, present, term
 def test_a_plan_or_a_block_may_have_ended_since_it_was_lost():
     end, terms = seconds(TRIAL["until"]), {**TRIAL, "blockedUntil": TRIAL["until"]}
     assert change_at(end - 90, terms) == {**TRIAL, "blockFor": "90s"}
-    assert change_at(end, terms) == {"plan": "free", "blockFor": None}
+    assert change_at(end, terms) == {"plan": "free", "quota": None, "blockFor": None}
+    assert change_at(end, TRIAL | {"thenNewWindow": True})["newWindow"]
 
 
 def test_after_a_replay_each_job_has_counted_once_however_many_restores_and_repeats_there_were():

@@ -42,7 +42,7 @@ def archive(nodes, database):
 
 
 def bill(limiter):
-    rows = {(row.key, row.plan): (row.used, row.from_credits) for row in limiter.usage("api") if row.used}
+    rows = {(row.key, row.plan): (row.used, row.from_credits) for row in limiter.usage("api", partial=True) if row.used}
     return rows, {state.key: (state.plan, state.credits) for state in limiter.keys("api")}
 
 
@@ -219,8 +219,8 @@ def test_a_plan_that_the_backup_lacks_holds_up_only_its_keys(nodes, limiter, arc
     assert "rule late, key 'ann': the cluster has refused its repair: no rule is called 'late'" in output
     assert output.endswith("repaired 1 key: 2 differences left\n")
     add_the_plan()
-    archive.replay()
-    assert [(row.plan, row.used) for row in limiter.usage("late")] == [("new", 800)]
+    assert "rule late: the archive may lack calls since the backup" in archive.replay()
+    assert [(row.plan, row.used) for row in limiter.usage("late", partial=True)] == [("new", 800)]
 
 
 def test_an_erased_name_that_is_in_use_again_is_left_to_the_operator(nodes, limiter, archive):

@@ -3,8 +3,8 @@
 import pytest
 
 from archives import Archive
-from millrace_client._archive.tables import COLUMNS
-from mock_journal import FEBRUARY, JANUARY, MockJournal
+from millrace_client._archive.tables import COLUMNS, ROW_COLUMNS
+from mock_journal import FEBRUARY, JANUARY, MARCH, MockJournal
 
 pytestmark = pytest.mark.system
 
@@ -51,6 +51,36 @@ def test_it_names_each_key_and_window_that_differs(february, archive):
         f"differs: rule api, key 'cy', window {FEBRUARY}: the export has 4, and the lines end at 0",
         "checked 6 lines and 3 rows of the export: 5 differences",
     ]
+
+
+@pytest.mark.parametrize(
+    ("columns", "text"),
+    [
+        ({"overage": 31}, "an overage of 31, and the lines have 30"),
+        ({"fromCredits": 1}, "1 from credits, and the lines have 0"),
+        ({"limit": 90, "final": True}, "a limit of 90, and the lines have 100"),
+        ({"end": "2027-02-27T00:00:00Z"}, f"the end 2027-02-27T00:00:00Z, and the lines have {MARCH}"),
+        ({"limit": 110, "overage": 19}, "an overage of 19, and the lines have 30"),
+        ({"limit": 110, "overage": 20}, None),
+    ],
+)
+def test_it_compares_each_column_but_lets_an_open_row_follow_its_rule(february, archive, columns, text):
+    february.call("cy", 130, plan=None, overage=30, fromCredits=0, limit=100, windowEnd=MARCH)
+    february.columns["cy", FEBRUARY] = {"overage": 30}
+    archive.copy()
+    assert "note" not in archive.verify()
+    february.columns["cy", FEBRUARY] |= columns
+    note = "note: rule api: its plans or quotas have changed since the last line of 1 key"
+    expected = f"differs: rule api, key 'cy', window {FEBRUARY}: the export has {text}" if text else note
+    assert archive.verify(code=int(bool(text))).splitlines()[0] == expected
+
+
+@pytest.mark.parametrize("column", ROW_COLUMNS)
+def test_a_changed_column_of_a_row_is_found(february, archive, column):
+    february.call("cy", 9, plan=None, overage=0, fromCredits=0, limit=100, windowEnd=MARCH)
+    archive.copy()
+    archive.sql(f"UPDATE millrace_journal SET {column} = 7 WHERE position IN (5, 6)")
+    assert archive.verify(code=1).count("was changed") == 2
 
 
 def test_it_compares_each_plans_row_if_all_lines_name_their_plan(february, archive):

@@ -42,6 +42,12 @@ class JournalLine:
     """The plan of the row that the line changes. None for the rule's own limits, and in lines of earlier releases."""
     terms: dict[str, Any] | None = field(default=None, hash=False)
     """What a line of the kind "terms" has changed, with the names that HTTP uses."""
+    overage: int | None = None
+    """The change of the row's overage. None in lines of earlier releases, like the next two."""
+    from_credits: int | None = None
+    """The change of the row's `from_credits`."""
+    limit: int | None = None
+    """The row's limit afterwards, if its plan has a quota with this period."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,6 +80,9 @@ def _line_of(line: dict[str, Any]) -> JournalLine:
         window=time_from(line.get("window")),
         plan=line.get("plan"),
         terms=line.get("terms"),
+        overage=line.get("overage"),
+        from_credits=line.get("fromCredits"),
+        limit=line.get("limit"),
         tokens=line.get("tokens"),
         used_after=line.get("usedAfter"),
         credits=line.get("credits"),

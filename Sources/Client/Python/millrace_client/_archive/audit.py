@@ -1,13 +1,15 @@
 """Checks that a key's lines add up, and end at its rows in the export and at its balance. It does no I/O."""
 
+import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from .figures import Figures
+from .columns import Columns, Export
+from .figures import FINAL, Figures
 from .scratch import Entry
-from .text import plan_text
+from .text import NANOSECONDS, plan_text
 
 SECOND = 1
 """A window's start is rounded up by less than this."""
@@ -23,6 +25,10 @@ class Break(NamedTuple):
     """Windows that began later are not affected. None if that is not known."""
     reason: str
     """That of a break line, or "gap", "erasure" or "undone-erasure"."""
+
+
+NEW_LIMITS = Break(0, None, "limits")
+"""A change of a rule has no line. It shows in the open rows of the export at once, and in a key's next line."""
 
 
 class Finding(NamedTuple):
@@ -50,6 +56,8 @@ class _Window:
     """None if lines that it needs are missing, since no line has the total."""
     by_plan: dict[str, int] | None = field(default_factory=dict)
     """The usage of the plans that have any. None if lines are missing, or do not name their plan."""
+    columns: Columns | None = field(default_factory=Columns)
+    """None if lines are missing, or lack their overage."""
     first: int = 0
     position: int = 0
     """Those of its first and its last line."""
@@ -58,6 +66,7 @@ class _Window:
     had_exported_value: bool = False
     had_exported_credits: bool = False
     had_exported_plans: bool = False
+    had_exported_columns: bool = False
     twin: Break | None = None
     """Two windows have this start."""
 
@@ -72,6 +81,9 @@ class Audit:
         self._scope = scope
         self._rows_since = None if figures is None else figures.since
         self._rows_show_credits = figures is not None and figures.shows_credits and key not in figures.exceptions
+        self._plans = frozenset[str]() if figures is None else figures.plans
+        self._exported: defaultdict[float, list[Entry]] = defaultdict(list)
+        self._ends: list[int] = []
         self._rows: dict[float, int] = {}
         self._rows_by_plan: defaultdict[float, dict[str, int]] = defaultdict(dict)
         self._from_credits: Counter[float] = Counter()
@@ -89,6 +101,8 @@ class Audit:
         for entry in entries:
             if entry.position == 0 and entry.window is not None:
                 self._rows[entry.window] = self._rows.get(entry.window, 0) + entry.used_after
+                self._exported[entry.window].append(entry)
+                bisect.insort(self._ends, entry.end_ns or 0)
                 self._from_credits[entry.window] -= entry.credits
                 _add(self._rows_by_plan[entry.window], entry.plan or "", entry.used_after)
             elif entry.position == 0:
@@ -124,22 +138,26 @@ class Audit:
             yield Finding(start, text, self._excuse(window.position, entry.position, start))
         self._follow_credits(entry, window, start)
         self._follow_plans(entry, window, start)
+        self._follow_columns(entry, window, start)
         window.used, window.first, window.position = entry.used_after, window.first or entry.position, entry.position
         if (since := self._rows_since) is not None:
             window.is_exported |= start >= since or (entry.kind == "call" and entry.at > since)
 
     def _follow_credits(self, entry: Entry, window: _Window, start: float) -> None:
-        before, previous = entry.used_after - entry.tokens, self._previous
+        before = entry.used_after - entry.tokens
         if before == 0 or before != window.used:
             window.from_credits = None if before else 0
-        # One change of several windows has all its credits in its first line.
+        # Before lines had their overage, one change of several windows had all its credits in its first line.
+        previous = self._previous if entry.overage is None else None
         if previous and previous.window not in (None, start) and _is_one_change(previous, entry):
             window.from_credits = self._windows.get(previous.window or 0, window).from_credits = None
         if entry.position > self._scope.settled:
             window.had_exported_credits |= window.from_credits in (None, self._from_credits.get(start, 0))
         if window.from_credits is None or entry.kind == "credits":
             return
-        if entry.kind == "set":  # Credits have paid for the last tokens, so those go first. The credits stay spent.
+        if entry.overage is not None:
+            window.from_credits += entry.from_credits
+        elif entry.kind == "set":  # Credits have paid for the last tokens, so those go first. The credits stay spent.
             window.from_credits = max(0, window.from_credits + min(0, entry.tokens))
         elif entry.credits > max(0, -entry.tokens):  # A reservation from before a reset returns only its credits.
             window.from_credits = None
@@ -153,6 +171,26 @@ class Audit:
             window.had_exported_plans |= window.by_plan == self._rows_by_plan[start]
         if window.by_plan is not None:
             _add(window.by_plan, entry.plan or "", entry.tokens)
+
+    def _follow_columns(self, entry: Entry, window: _Window, start: float) -> None:
+        if entry.used_after - entry.tokens != window.used or entry.overage is None:
+            window.columns = None
+        if window.columns is None:
+            return
+        if entry.position > self._scope.settled and not window.had_exported_columns:
+            differences = window.columns.differences(self._export(start))
+            has_rows = window.by_plan == self._rows_by_plan[start]
+            window.had_exported_columns = has_rows and all(one.is_of_rule for one in differences)
+        window.columns.add(entry)
+
+    def _export(self, start: float) -> Export:
+        rows = self._exported.get(start, [])
+        own, ends = [row.end_ns or 0 for row in rows] or [0], self._ends
+        # Each row that ends about then may have moved these by a second.
+        reach = len(ends) * NANOSECONDS
+        close = bisect.bisect_right(ends, max(own) + reach) - bisect.bisect_left(ends, min(own) - reach)
+        may_be_open = ends[-1:] == [max(own)] and all(row.kind != FINAL for row in rows)
+        return Export(rows, may_be_open, self._plans, slack=close - 1)
 
     def _follow_balance(self, entry: Entry) -> Iterator[Finding]:
         before = entry.credits_after - entry.credits
@@ -182,7 +220,9 @@ class Audit:
                 yield Finding(start, text, twin or self._excuse(min(window.position, self._scope.settled), None, start))
             elif row and not twin:
                 yield from self._compare_plans(window, start)
-                if self._rows_show_credits:
+                if window.columns is not None and window.position:
+                    yield from self._compare_columns(window, window.columns, start)
+                elif self._rows_show_credits:
                     yield from self._compare_credits(window, start)
 
     def _compare_plans(self, window: _Window, start: float) -> Iterator[Finding]:
@@ -193,6 +233,11 @@ class Audit:
             if (row := rows.get(plan, 0)) != (summed := lines.get(plan, 0)):
                 text = f"the export has {row} under {plan_text(plan)}, and the lines have {summed}"
                 yield Finding(start, text, self._excuse(window.first, None, start))
+
+    def _compare_columns(self, window: _Window, columns: Columns, start: float) -> Iterator[Finding]:
+        if not window.had_exported_columns:
+            for text, is_of_rule in columns.differences(self._export(start)):
+                yield Finding(start, text, NEW_LIMITS if is_of_rule else self._excuse(window.first, None, start))
 
     def _compare_credits(self, window: _Window, start: float) -> Iterator[Finding]:
         if window.from_credits not in (None, paid := self._from_credits[start]) and not window.had_exported_credits:

@@ -9,11 +9,12 @@ from typing import NamedTuple
 
 from .jobs import RESERVATION_ENDS
 from .scratch import Scratch
+from .shapes import SHAPING_KINDS
 from .source import Source
 from .text import counted, fingerprint, stored
 
-_AFTERMATH = (*RESERVATION_ENDS, "undo", "return")
-"""Lines that a key gets from its earlier calls."""
+_AFTERMATH = (*RESERVATION_ENDS, "undo", "return", "planEnd", *SHAPING_KINDS)
+"""Lines that a key gets from its earlier calls and terms."""
 
 
 class Erasure(NamedTuple):

@@ -7,8 +7,10 @@ from typing import Any
 
 from .scratch import Entry, Row, Scratch
 from .source import Source
-from .text import seconds, stored, utc
+from .text import nanoseconds, seconds, stored, utc
 
+FINAL = "final"
+"""The kind of the entry for a final row."""
 _DAY = 86_400
 _UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": _DAY, "w": 7 * _DAY, "y": 365 * _DAY}
 _CALENDAR = {"second": "1s", "minute": "1m", "hour": "1h", "day": "1d", "week": "1w", "month": "30d", "year": "1y"}
@@ -25,6 +27,7 @@ class Figures:
     """Whatever a key's plan, the credits that it spends are in the rows of the journal's period."""
     exceptions: frozenset[str]
     """Keys with quotas of their own, for which that may not hold."""
+    plans: frozenset[str]
 
 
 def load_figures(source: Source, scratch: Scratch, rule: dict[str, Any], since: float) -> Figures:
@@ -32,22 +35,40 @@ def load_figures(source: Source, scratch: Scratch, rule: dict[str, Any], since: 
     for page in source.pages(name, "usage", per=period, since=utc(since), partial="true"):
         if "missingUntil" in page:
             since = max(since, seconds(page["missingUntil"]))
-        scratch.add(
-            _row(name, row["key"], seconds(row["start"]), row["used"], -row["fromCredits"], row["plan"] or "")
-            for row in page["usage"]
-        )
+        scratch.add(_row(name, row["key"], _usage(row)) for row in page["usage"])
         rows += len(page["usage"])
     quotas = list(_periods_of_plans(rule))
     has_one_period = all(other == period for periods in quotas for other in periods)
     exceptions: set[str] = set()
     for page in source.pages(name, "keys"):
-        scratch.add(_row(name, key["key"], None, 0, key["credits"], None) for key in page["keys"] if key.get("credits"))
+        scratch.add(_row(name, key["key"], _balance(key["credits"])) for key in page["keys"] if key.get("credits"))
         exceptions.update(stored(key["key"]) for key in page["keys"] if "quota" in key and not has_one_period)
-    return Figures(rows, since, all(_is_longest(period, periods) for periods in quotas), frozenset(exceptions))
+    shows_credits = all(_is_longest(period, periods) for periods in quotas)
+    return Figures(rows, since, shows_credits, frozenset(exceptions), frozenset(rule.get("plans", ())))
 
 
-def _row(rule: str, key: str, window: float | None, used: int, credits: int, plan: str | None) -> Row:
-    entry = Entry(0, 0, "", window, used, used, credits, credits, None, None, plan)
+def _usage(row: dict[str, Any]) -> Entry:
+    kind, used, paid = FINAL if row["final"] else "", row["used"], row["fromCredits"]
+    return Entry(
+        *(0, 0, kind, seconds(row["start"]), used, used, -paid, -paid, None, None, row["plan"] or ""),
+        overage=row.get("overage", 0),
+        from_credits=paid,
+        limit=row["limit"],
+        start_ns=start_of(row),
+        end_ns=nanoseconds(row["end"]),
+    )
+
+
+def start_of(row: dict[str, Any]) -> int:
+    """The exact start of the window of a row in the export, in nanoseconds since 1970."""
+    return nanoseconds(row.get("exactStart") or row["start"])
+
+
+def _balance(credits: int) -> Entry:
+    return Entry(0, 0, "", None, 0, 0, credits, credits, None, None, None)
+
+
+def _row(rule: str, key: str, entry: Entry) -> Row:
     return (rule, stored(key), *entry, 0, None, False, False)
 
 

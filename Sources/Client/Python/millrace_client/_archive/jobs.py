@@ -130,7 +130,13 @@ class Job:
 
 
 def negated(line: Entry) -> Entry:
-    return line._replace(tokens=-line.tokens, credits=-line.credits)
+    return line._replace(
+        tokens=-line.tokens,
+        credits=-line.credits,
+        overage=line.overage and -line.overage,
+        from_credits=-line.from_credits,
+        granted=-line.granted,
+    )
 
 
 def _is_expiry(ending: list[Entry]) -> bool:

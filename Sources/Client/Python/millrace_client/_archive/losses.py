@@ -10,13 +10,16 @@ from typing import Any, NamedTuple
 
 from .jobs import Job, job_of, negated
 from .scratch import Entry
-from .terms import lost_terms
-from .text import counted, plan_text, sent, utc
+from .shapes import SHAPE, SHAPING_KINDS, Mismatch, Place, Shape, Shapes, row_text
+from .terms import TERMS_KINDS, lost_terms
+from .text import counted, sent, utc
 
 _REPAIR = re.compile(r"lost-(\d+)(-\d+)?")
 """The id of a grant that makes up for the lost line at this position, and perhaps for others of its key."""
 DOUBLE_QUOTA = "lost-quota"
-"""The id of the lines in which credits pay for quota that a restore has given twice."""
+"""The id of the lines that bill quota which a restore has given twice."""
+_OVERAGE = "lost-overage"
+"""The id of the lines that repeat what a change of a limit has done to a row's overage."""
 _QUARTER_HOUR = 900
 """In every time zone, days begin at a multiple of this."""
 _LONGEST_TTL = 3600
@@ -36,9 +39,27 @@ class Correction(NamedTuple):
     window: float
     plan: str | None
     at: float
-    tokens: int
-    credits: int
     labels: dict[str, str]
+    shape: Shape | None
+    """None for lines of release 0.6.0 and before. The cluster then works out the overage."""
+    tokens: int = 0
+    credits: int = 0
+    overage: int = 0
+    from_credits: int = 0
+    granted: int = 0
+
+    def plus(self, line: Entry) -> "Correction":
+        return self._replace(
+            shape=None if line.overage is None else self.shape,
+            tokens=self.tokens + line.tokens,
+            credits=self.credits + line.credits,
+            overage=self.overage + (line.overage or 0),
+            from_credits=self.from_credits + line.from_credits,
+            granted=self.granted + line.granted,
+        )
+
+    def is_empty(self) -> bool:
+        return not (self.tokens or self.credits or self.granted or (self.shape and (self.overage or self.from_credits)))
 
 
 class EarlyUse(NamedTuple):
@@ -64,8 +85,14 @@ class Loss:
     """Credits that the restore has brought back, and that the key has spent again before they could be taken."""
     abandoned: list[Entry] = field(default_factory=list)
     """Reservations that were lost while they were open."""
-    double_quota: dict[float, int] = field(default_factory=dict)
-    """For each window, the most credits that are due if the corrections have caused overage there."""
+    double_quota: list[Correction] = field(default_factory=list)
+    """For each row, the sum of the calls between the restore and the corrections. They may have had quota twice."""
+    balance: int = 0
+    """The credits that can pay for those calls."""
+    mismatches: list[Mismatch] = field(default_factory=list)
+    """No correction can mend them."""
+    lost_until: float = 0
+    """The time of the last lost line."""
     position: int = 0
     """That of the last lost line."""
     replays: int = 0
@@ -85,12 +112,26 @@ class Loss:
         credits = sum(one.credits for one in self.grants) + sum(one.credits for one in self.corrections)
         if credits or self.grants:
             yield None, f"the balance {_off(credits, 'credit')}"
-        rows: Counter[tuple[float, str]] = Counter()
+        rows: defaultdict[Place, list[Correction]] = defaultdict(list)
         for correction in self.corrections:
-            rows[correction.window, correction.plan or ""] += correction.tokens
-        for (window, plan), tokens in sorted(rows.items()):
-            if tokens or not credits:
-                yield window, f"the row{plan and ' of ' + plan_text(plan)} {_off(tokens, 'token')}"
+            rows[correction.window, correction.plan or ""].append(correction)
+        for (window, plan), own in sorted(rows.items()):
+            texts = list(_row_differences(row_text(plan), own))
+            yield from ((window, text) for text in texts)
+            if not texts and not credits:
+                yield window, f"{row_text(plan)} {_off(0, 'token')}"
+        yield from ((one.window, one.text) for one in self.mismatches)
+
+
+def _row_differences(row: str, corrections: list[Correction]) -> Iterator[str]:
+    if tokens := sum(one.tokens for one in corrections):
+        yield f"{row} {_off(tokens, 'token')}"
+    elif overage := sum(one.overage for one in corrections if one.shape):
+        yield f"the overage of {row} {_off(overage, 'token')}"
+    if granted := sum(one.granted for one in corrections):
+        yield f"the grant of {row} {_off(granted, 'token')}"
+    if any(one.job == SHAPE for one in corrections):
+        yield f"{row} lacks a change of its dates or its limit"
 
 
 def loss_of(lines: Iterable[Entry]) -> Loss:
@@ -100,22 +141,41 @@ def loss_of(lines: Iterable[Entry]) -> Loss:
         return Loss()
     last = max((line.position for line in own if line.lost_at is not None), default=0)
     counts = [line for line in own if line.window is not None]
-    jobs = _jobs(line for line in counts if line.kind != "credits")
-    usages = [_usage(name, job) for name, job in jobs.items() if not job.is_pending()]
+    jobs = _jobs(line for line in counts if _is_of_job(line))
+    shapes = Shapes(own)
+    usages = [_usage(name, job, shapes) for name, job in jobs.items() if not job.is_pending()]
+    reshaped = [Correction(SHAPE, *place, at, {}, shapes.of(place)) for place, at in shapes.owed()]
+    double_quota, balance = _double_quota([line for line in counts if line.position > last], shapes)
     loss = Loss(
         grants=_grants(own, last),
-        corrections=[one for usage in usages for one in usage.corrections],
-        terms=lost_terms(line for line in own if line.kind == "terms"),
+        corrections=reshaped + [one for usage in usages for one in usage.corrections],
+        terms=lost_terms(line for line in own if line.kind in TERMS_KINDS),
         is_pending=len(usages) < len(jobs),
         reserved_until=_reserved_until(own),
         early_use=_early_use(own, last),
         spent_twice=sum(usage.spent_twice for usage in usages),
         abandoned=[line for job in jobs.values() for line in job.abandoned()],
-        double_quota=_double_quota([line for line in counts if line.position > last]),
+        double_quota=double_quota,
+        balance=balance,
+        lost_until=max((line.at for line in own if line.lost_at is not None), default=0),
         position=last,
         replays=sum(line.kind == "replay" and line.position > last for line in counts),
     )
-    return _affordable(loss, _balance(counts), jobs.values())
+    if loss.needs_repair or loss.is_pending:
+        loss = _affordable(loss, _balance(counts), jobs.values())
+    if loss.needs_repair or loss.is_pending:
+        return loss
+    # Only a repaired key can be compared with what it was.
+    rests = [
+        Correction(_OVERAGE, *place, place[0], {}, shapes.present(place) or shapes.of(place), overage=tokens)
+        for place, tokens in shapes.lacking_overage()
+    ]
+    return replace(loss, corrections=rests, mismatches=list(shapes.mismatches()))
+
+
+def _is_of_job(line: Entry) -> bool:
+    is_of_row = line.kind == "replay" and line.id in (SHAPE, _OVERAGE)
+    return line.kind not in ("credits", *SHAPING_KINDS) and not is_of_row
 
 
 def _jobs(lines: Iterable[Entry]) -> dict[str | None, Job]:
@@ -130,11 +190,12 @@ class _Usage(NamedTuple):
     spent_twice: int
 
 
-def _usage(name: str | None, job: Job) -> _Usage:
+def _usage(name: str | None, job: Job, shapes: Shapes) -> _Usage:
     owed = job.owed()
     credits = sum(line.credits for line in owed)
     # The cluster may have chosen another window for a correction. What it lacked in credits has become overage.
-    if not owed or (job.replays and credits <= 0 and sum(line.tokens for line in owed) == 0):
+    is_whole = sum(line.tokens for line in owed) == 0 and sum(line.granted for line in owed) == 0
+    if not owed or (job.replays and credits <= 0 and is_whole):
         return _Usage([], -credits)
     # An expiry after a restore has the reservation's labels, which a lost commit may have replaced.
     lines = sorted(job.lines, key=lambda line: line.kind != "expire")
@@ -146,9 +207,9 @@ def _usage(name: str | None, job: Job) -> _Usage:
         # The time chooses the day. A job stays in the day of its beginning.
         at = line.at if name is None else next(first.at for first in job.lines if first.window == window)
         place = window, line.plan, 0 if job.replays else at // _QUARTER_HOUR
-        row = rows.get(place) or Correction(name, window, line.plan, at, 0, 0, labels)
-        rows[place] = row._replace(tokens=row.tokens + line.tokens, credits=row.credits + line.credits)
-    return _Usage([row for row in rows.values() if row.tokens or row.credits], 0)
+        row = rows.get(place) or Correction(name, window, line.plan, at, labels, shapes.of((window, line.plan or "")))
+        rows[place] = row.plus(line)
+    return _Usage([row for row in rows.values() if not row.is_empty()], 0)
 
 
 def _grants(lines: list[Entry], last: int) -> list[Grant]:
@@ -182,7 +243,7 @@ def _early_use(lines: list[Entry], last: int) -> EarlyUse | None:
     lacked: set[str] = set()
     is_known = False
     for line in lines:
-        if line.kind in ("terms", "credits"):
+        if line.kind in (*TERMS_KINDS, "credits", "window", "grant") or (line.kind == "replay" and changes):
             changes.append(line)
             is_known = False
         elif line.position > last and line.kind in ("call", "charge", "reserve", "borrow") and line.tokens > 0:
@@ -196,26 +257,36 @@ def _early_use(lines: list[Entry], last: int) -> EarlyUse | None:
 
 def _lacking(changes: list[Entry], last: int) -> Iterator[str]:
     """What is not back after these lines, and decides how a call is billed."""
-    if lost_terms(line for line in changes if line.kind == "terms").keys() - {"blockedUntil"}:
+    if lost_terms(line for line in changes if line.kind in TERMS_KINDS).keys() - {"blockedUntil"}:
         yield "change of plan or terms"
     if any(grant.credits > 0 for grant in _grants(changes, last)):
         yield "credits"
+    if not any(line.kind == "replay" and line.position > last for line in changes):
+        lost = {line.kind for line in changes if line.lost_at is not None}
+        yield from (text for kind, text in (("window", "new window"), ("grant", "grant")) if kind in lost)
 
 
-def _double_quota(lines: list[Entry]) -> dict[float, int]:
-    """Calls between the restore and the corrections may have used quota that the lost calls had used already."""
+def _double_quota(lines: list[Entry], shapes: Shapes) -> tuple[list[Correction], int]:
+    """Calls between the restore and the corrections may have used quota that the lost calls had used already.
+
+    Returns the tokens of those calls that no credits have paid for, by row, and the balance.
+    """
     latest = max((index for index, line in enumerate(lines) if line.kind == "replay"), default=None)
     if latest is None or lines[latest].id == DOUBLE_QUOTA:
-        return {}
-    unpaid: Counter[tuple[float, str | None]] = Counter()
+        return [], 0
+    unpaid: Counter[tuple[Place, str | None]] = Counter()
+    overage: Counter[tuple[Place, str | None]] = Counter()
     for line in lines[:latest]:
-        if line.kind not in ("credits", "replay"):
-            unpaid[line.window or 0, job_of(line)] += line.tokens + line.credits
-    due: Counter[float] = Counter()
-    balance = min(lines[latest].credits_after, lines[-1].credits_after)
-    for (window, _), tokens in (+unpaid).items():
-        due[window] += min(tokens, balance - due.total())
-    return +due
+        if line.kind != "replay" and _is_of_job(line):
+            job = (line.window or 0, line.plan or ""), job_of(line)
+            unpaid[job] += line.tokens + line.credits
+            overage[job] += line.overage or 0
+    rows: dict[Place, Correction] = {}
+    for job, tokens in (+unpaid).items():
+        place = job[0]
+        row = rows.get(place) or Correction(DOUBLE_QUOTA, *place, place[0], {}, shapes.present(place))
+        rows[place] = row._replace(tokens=row.tokens + tokens, overage=row.overage + overage[job])
+    return list(rows.values()), min(lines[latest].credits_after, lines[-1].credits_after)
 
 
 def _balance(lines: list[Entry]) -> int:
@@ -248,7 +319,7 @@ def _in_order(corrections: list[Correction], balance: int) -> Iterator[Correctio
 
 
 def _is_return(correction: Correction) -> bool:
-    return correction.tokens < 0 or correction.credits > 0
+    return min(correction.tokens, correction.overage, correction.granted) < 0 or correction.credits > 0
 
 
 def _off(lacking: int, noun: str) -> str:

@@ -121,9 +121,15 @@ class Reader:
 def _rows_query(state: State) -> str:
     """Only `copy` migrates the tables, so they may lack the later columns."""
     later = {name: name if state.version >= since else "NULL::text" for name, since in tables.LATER_COLUMNS.items()}
+    later |= {name: name if state.version >= tables.ROW_VERSION else "NULL::bigint" for name in tables.ROW_COLUMNS}
+    of_row = ", ".join(
+        f"coalesce({later[name]}, 0)" if name in ("from_credits", "granted") else later[name]
+        for name in tables.ROW_COLUMNS
+    )
     detail = f"{later['terms']}::text, {later['fingerprint']}, CASE WHEN lost_at IS NOT NULL THEN labels::text END"
     return f"""
         SELECT rule, key, position, date_part('epoch', at), kind, date_part('epoch', window_start), coalesce(tokens, 0),
             coalesce(used_after, 0), coalesce(credits, 0), coalesce(credits_after, 0), id, date_part('epoch', lost_at),
-            {later["plan"]}, coalesce({detail}), number, reason, erased, checksum <> {tables.checksum(**later)}
+            {later["plan"]}, coalesce({detail}), {of_row}, number, reason, erased,
+            checksum <> {tables.checksum(**later)}
         FROM millrace_journal WHERE position > %s AND position <= %s"""

@@ -4,7 +4,9 @@ Their idempotency keys follow from the key's lines. So two programs that have re
 and the cluster takes only one request. That also holds for a request that is still under way when its program dies.
 """
 
+from collections import Counter
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 from urllib.parse import quote
 
@@ -12,13 +14,17 @@ from .._encoding import present, target
 from .._errors import InvalidCall
 from .._exchange import Call
 from .erasures import Erasure
-from .losses import DOUBLE_QUOTA, Correction, Grant, Loss
+from .figures import start_of
+from .losses import Correction, Grant, Loss
 from .source import Source
-from .terms import change_at
-from .text import raw, seconds, utc
+from .terms import change_at, has_ended
+from .text import exact_utc, raw, seconds, utc
 
 _MOST_LINES = 200
-"""In one request."""
+_MOST_BYTES = 768 << 10
+"""In one request. The cluster counts the key once for each line."""
+_BYTES_BESIDE_KEY = 1536
+"""The most that a line's figures, plan, id and labels take."""
 
 
 def erase(source: Source, erasure: Erasure) -> bool:
@@ -32,21 +38,44 @@ def repair(source: Source, rule: str, key: str, loss: Loss) -> bool:
     calls = [_grant(rule, key, grant) for grant in loss.grants if grant.credits > 0]
     if loss.terms:
         has_times = loss.terms.get("until") or loss.terms.get("blockedUntil")
-        change = change_at(source.now() if has_times else 0, loss.terms)
-        calls.append(Call("PUT", _path(rule, key), ("limits", "changed"), change, f"lost-terms-{loss.position}"))
+        now = source.now() if has_times else 0
+        # A planned end that has passed meanwhile is a change since the restore. The corrections must follow its lines.
+        is_late = has_ended(now, loss.terms)
+        own_id = f"{'late' if is_late else 'lost'}-terms-{loss.position}"
+        calls.append(Call("PUT", _path(rule, key), ("limits", "changed"), change_at(now, loss.terms), own_id))
+        if is_late:
+            return _send(source, calls)
     calls += _replays(rule, key, loss, loss.corrections)
     return _send(source, calls + [_grant(rule, key, grant) for grant in loss.grants if grant.credits < 0])
 
 
 def pay_double_quota(source: Source, rule: str, key: str, period: str, loss: Loss) -> bool:
-    """Lets credits pay for the overage that the corrections have caused, as they would have without the restore."""
-    path = _path(rule, key, "usage", per=period, since=utc(min(loss.double_quota)), partial="true")
-    due, corrections = dict(loss.double_quota), []
+    """Bills the calls that no longer fit into the quota as they would have been without the restore.
+
+    Credits pay for them, and the rest is overage.
+    """
+    since = utc(min(calls.window for calls in loss.double_quota) - 1)
+    path = _path(rule, key, "usage", per=period, since=since, partial="true")
+    included: Counter[int] = Counter()
+    balance, corrections = loss.balance, []
     for row in source.ask(Call("GET", path, ("usage",)))["usage"]:
-        if credits := min(row["overage"], due.get(window := seconds(row["start"]), 0)):
-            due[window] -= credits
-            corrections.append(Correction(DOUBLE_QUOTA, window, row["plan"] or "", window, 0, -credits, {}))
-    return _send(source, list(_replays(rule, key, loss, corrections)))
+        if row["limit"] is None:
+            continue
+        own = row["used"] - row["fromCredits"] - row["overage"]
+        included[start := start_of(row)] += own
+        for calls in filter(partial(_is_of_row, row), loss.double_quota):
+            fitted = calls.tokens - calls.overage if calls.shape else 0
+            excess = max(0, min(fitted, own, included[start] - row["limit"]))
+            paid = min(row["overage"] + excess, calls.tokens, balance)
+            included[start] -= excess
+            balance -= paid
+            corrections.append(calls._replace(tokens=0, credits=-paid, from_credits=paid, overage=excess - paid))
+    return _send(source, list(_replays(rule, key, loss, [one for one in corrections if not one.is_empty()])))
+
+
+def _is_of_row(row: dict[str, Any], calls: Correction) -> bool:
+    is_of_window = calls.shape.start == start_of(row) if calls.shape else calls.window == seconds(row["start"])
+    return is_of_window and calls.plan == (row["plan"] or "")
 
 
 def _send(source: Source, calls: list[Call]) -> bool:
@@ -61,8 +90,9 @@ def _send(source: Source, calls: list[Call]) -> bool:
 
 
 def _replays(rule: str, key: str, loss: Loss, corrections: list[Correction]) -> Iterator[Call]:
-    for done in range(0, len(corrections), _MOST_LINES):
-        body = {"rule": rule, "key": key, "lines": list(map(_line, corrections[done : done + _MOST_LINES]))}
+    most = min(_MOST_LINES, _MOST_BYTES // (len(raw(key)) + _BYTES_BESIDE_KEY))
+    for done in range(0, len(corrections), most):
+        body = {"rule": rule, "key": key, "lines": list(map(_line, corrections[done : done + most]))}
         own_id = f"lost-usage-{loss.position}-{loss.replays + done}"
         yield Call("POST", target("journal", "replay"), ("replayed",), body, own_id)
 
@@ -73,10 +103,28 @@ def _grant(rule: str, key: str, grant: Grant) -> Call:
 
 
 def _line(correction: Correction) -> dict[str, Any]:
-    job, window, plan, at, tokens, credits, labels = correction
-    times = {"window": utc(window), "at": utc(max(window, at))}
-    line = present(**times, tokens=tokens, credits=credits, id=job, labels=labels or None)
-    return line if plan is None else line | {"plan": plan or None}
+    line = present(
+        window=utc(correction.window),
+        at=utc(max(correction.window, correction.at)),
+        tokens=correction.tokens,
+        credits=correction.credits,
+        id=correction.job,
+        labels=correction.labels or None,
+    )
+    if correction.plan is not None:
+        line["plan"] = correction.plan or None
+    if (shape := correction.shape) is None:
+        return line
+    return line | present(
+        window=exact_utc(shape.start),
+        windowEnd=exact_utc(shape.end),
+        leftAt=shape.left_at and exact_utc(shape.left_at),
+        limit=shape.limit,
+        newWindow=shape.is_new_window or None,
+        overage=correction.overage,
+        fromCredits=correction.from_credits,
+        granted=correction.granted or None,
+    )
 
 
 def _path(rule: str, key: str, *action: str, **query: str) -> str:

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from .._errors import InvalidCall
 from . import repairs
+from .closing import close_restores
 from .copier import Copier
 from .database import Database
 from .erasures import Erasure
@@ -25,8 +26,8 @@ from .source import Source
 from .text import counted
 from .ticker import ticking
 
-_MOST_ROUNDS = 4
-"""Two repair a key. More are needed only if an application repeats a call in between."""
+_MOST_ROUNDS = 5
+"""One repairs most keys, and three any. More are needed only if an application repeats a call in between."""
 _THREADS, _KEYS_AT_ONCE = 48, 2000
 
 
@@ -64,6 +65,8 @@ class Replayer:
         for key, error in sorted(self._refusals.items()):
             self._report.note(f"{subject(*key, None)}: the cluster has refused its repair: {error}")
         left = self._report.differences
+        if not left:
+            close_restores(self._source, self._database, self._report)
         verdict = f"{counted(left, 'difference')} left" if left else "nothing is left"
         print(f"repaired {counted(len(self._changed - self._refusals.keys()), 'key')}: {verdict}")
         return Exit.DONE if not left else Exit.TRY_AGAIN if left == pending else Exit.DIFFERENCE
@@ -94,7 +97,7 @@ class Replayer:
         for key, erasure in due.items():
             yield _Repair(key, partial(repairs.erase, self._source, erasure))
         periods = {rule["name"]: rule["journal"] for rule in self._source.rules()}
-        for rule, name, loss in restores.losses():
+        for rule, name, loss in restores.losses(self._source):
             if (key := _Key(rule, name)) in due:
                 continue
             if loss.needs_repair:
@@ -128,7 +131,7 @@ class Replayer:
     def _describe(self, restores: Restores, erasures: list[Erasure]) -> Iterator[tuple[_Key, Loss]]:
         """Prints what the cluster lacks, while it yields the losses."""
         self._report.erasures(erasures, restores.erasures.nameless())
-        for rule, name, loss in restores.losses():
+        for rule, name, loss in restores.losses(self._source):
             self._report.loss(rule, name, loss)
             for line in loss.abandoned:
                 reservation = f"the reservation '{line.id}'" if line.id else "a reservation"

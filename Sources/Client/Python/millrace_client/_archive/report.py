@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable
 
-from .audit import SWITCHES, Break, Finding
+from .audit import NEW_LIMITS, SWITCHES, Break, Finding
 from .erasures import Erasure
 from .losses import Loss
 from .text import counted, shown, utc
@@ -27,6 +27,7 @@ class Report:
         self.differences = 0
         self._accepted, self._has_losses = accepted, False
         self._unjournaled: Counter[tuple[str, str]] = Counter()
+        self._new_limits: Counter[str] = Counter()
 
     def difference(self, text: str) -> None:
         self.differences += 1
@@ -64,20 +65,26 @@ class Report:
 
     def findings(self, rule: str, key: str, findings: Iterable[Finding]) -> None:
         unjournaled: set[float | None] = set()
+        has_new_limit = False
         for window, what, excuse in findings:
             text = f"{subject(rule, key, window)}: {what}"
             if excuse is None:
                 self.difference(text)
+            elif excuse is NEW_LIMITS:
+                has_new_limit = True
             elif excuse.reason in SWITCHES:  # That concerns every customer who was there at the time.
                 unjournaled.add(window)
             else:
                 reason = _EXCUSES.get(excuse.reason, excuse.reason)
                 self._explained(f"{text} (position {excuse.position}: {reason})", excuse)
         self._unjournaled.update((rule, "window" if window else "balance") for window in unjournaled)
+        self._new_limits[rule] += has_new_limit
 
     def finish(self, lines: int, rows: int) -> None:
         for (rule, noun), count in sorted(self._unjournaled.items()):
             self.note(f"rule {rule}: {counted(count, noun)} changed while the journal was off, or had another period")
+        for rule, count in sorted((+self._new_limits).items()):
+            self.note(f"rule {rule}: its plans or quotas have changed since the last line of {counted(count, 'key')}")
         if self._has_losses:
             self.note("run 'millrace-archive replay', or give the loss up with 'millrace-archive accept'")
         verdict = counted(self.differences, "difference") if self.differences else "no difference"

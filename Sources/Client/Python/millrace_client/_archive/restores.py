@@ -1,12 +1,15 @@
 """What `verify` and `replay` need to know about restores, and `millrace-archive accept`."""
 
+import functools
 from collections.abc import Iterator
+from dataclasses import replace
 
 from . import schema, tables
 from .database import Connection, Database
 from .erasures import Erasures
 from .losses import Loss, loss_of
 from .scratch import Scratch
+from .source import Source
 from .tables import State
 
 
@@ -24,13 +27,18 @@ class Restores:
             scratch.run(query, -position, position, number)
         self.erasures = Erasures(scratch, self._is_lost, state.salt)
 
-    def losses(self) -> Iterator[tuple[str, str, Loss]]:
+    def losses(self, source: Source) -> Iterator[tuple[str, str, Loss]]:
         """With their rules and keys."""
         condition = f"""
             position > 0 AND (lost_at IS NULL OR {self._is_lost})
             AND (rule, key) IN (SELECT rule, key FROM lines WHERE {self._is_lost})"""
+        last_change = functools.cache(source.last_change)
         for rule, key, lines in self._scratch.by_key(condition):
-            yield rule, key, loss_of(lines)
+            loss = loss_of(lines)
+            # A rule that was applied again may have a change that no line of this key had shown yet.
+            if loss.mismatches and last_change(rule) > loss.lost_until:
+                loss = replace(loss, mismatches=[])
+            yield rule, key, loss
 
 
 def accept(database: Database) -> None:

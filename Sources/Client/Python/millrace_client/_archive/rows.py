@@ -32,19 +32,23 @@ _FIELDS = {
 """The fields of a line but its labels, each with its column and type."""
 _SEPARATOR, _NULL = "\n", "\t"
 """No stored text has control characters."""
+_NAMES_OF_TEXTS = (*_FIELDS, *tables.ROW_COLUMNS)
+_TYPES = {**dict(_FIELDS.values()), **dict.fromkeys(tables.ROW_COLUMNS, "bigint")}
+_UNNESTED = (f"unnest((string_to_array(%({name})s, %(separator)s, %(null)s))[2:])" for name in _NAMES_OF_TEXTS)
 # COPY would need a temporary table, since the database computes the checksum. Texts are faster than arrays or JSON.
 _INSERT = f"""
     INSERT INTO millrace_journal
     SELECT {", ".join(tables.COLUMNS)}, {tables.checksum()},
-        lag(at, 1, %(previous)s::timestamptz) OVER (ORDER BY place), {", ".join(tables.LATER_COLUMNS)}
+        lag(at, 1, %(previous)s::timestamptz) OVER (ORDER BY place), {", ".join(tables.LATER_COLUMNS)},
+        {", ".join(tables.ROW_COLUMNS)}
     FROM (
         SELECT %(position)s::bigint + place AS position, place, NULL::timestamptz AS lost_at,
-            {", ".join(f"{column}::{kind}" for column, kind in _FIELDS.values())},
+            {", ".join(f"{column}::{kind}" for column, kind in _TYPES.items())},
             coalesce(is_erased::boolean, false) AS erased, nullif(labels, 'null') AS labels
         FROM ROWS FROM (
-            {", ".join(f"unnest((string_to_array(%({name})s, %(separator)s, %(null)s))[2:])" for name in _FIELDS)},
+            {", ".join(_UNNESTED)},
             jsonb_array_elements(%(labels)s::jsonb)
-        ) WITH ORDINALITY AS line ({", ".join(column for column, _ in _FIELDS.values())}, labels, place)
+        ) WITH ORDINALITY AS line ({", ".join(_TYPES)}, labels, place)
         OFFSET 0) AS lines"""
 _FORMS: dict[str, Callable[[Any], str]] = {
     **dict.fromkeys(("key", "id", "by"), stored),
@@ -75,5 +79,9 @@ def _columns(lines: list[Line]) -> dict[str, str]:
         form = _FORMS.get(name, str)
         # Without the first separator, one empty text would be no text.
         values[name] = _SEPARATOR + _SEPARATOR.join([form(line[name]) if name in line else _NULL for line in lines])
+    rows = list(map(tables.row_values, lines))
+    for index, name in enumerate(tables.ROW_COLUMNS):
+        texts = [_NULL if row[index] is None else str(row[index]) for row in rows]
+        values[name] = _SEPARATOR + _SEPARATOR.join(texts)
     labels = (line.get("labels", {}).items() for line in lines)
     return values | {"labels": _to_json([{stored(n): stored(value) for n, value in own} or None for own in labels])}

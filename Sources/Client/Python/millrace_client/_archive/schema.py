@@ -98,7 +98,25 @@ FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits'
 GROUP BY rule, key, window_start, job, plan HAVING bool_or(lost_at IS NULL);
 """
 _AMENDMENTS = "ALTER TABLE millrace_archive ADD amendments jsonb NOT NULL DEFAULT '[]'"
-_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES, _PLANS, _READER_AND_REPLAYS, _LABELS_OF_COMMITS, _AMENDMENTS)
+_OVERAGE = f"""
+ALTER TABLE millrace_journal ADD overage bigint, ADD from_credits bigint, ADD granted bigint, ADD row_limit bigint,
+    ADD start_ns bigint, ADD end_ns bigint, ADD left_ns bigint;
+-- A change of a row's dates or limit is an item only if it has changed the overage.
+CREATE OR REPLACE VIEW millrace_items AS
+SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS job, min(at) AS at,
+    (array_agg(labels ORDER BY kind = 'expire', position DESC) FILTER (WHERE labels IS NOT NULL))[1] AS labels,
+    sum(tokens) FILTER (WHERE lost_at IS NULL)::bigint AS tokens,
+    -sum(credits) FILTER (WHERE lost_at IS NULL)::bigint AS from_credits,
+    coalesce(
+        bool_or(kind = 'expire') FILTER (WHERE lost_at IS NOT NULL AND kind IN ('commit', 'cancel', 'expire', 'undo')),
+        bool_or(kind = 'expire')) AS expired,
+    min(position) AS position, plan, sum(overage) FILTER (WHERE lost_at IS NULL)::bigint AS overage
+FROM millrace_journal
+WHERE window_start IS NOT NULL AND kind <> 'credits' AND (tokens <> 0 OR credits <> 0 OR overage <> 0
+    OR kind NOT IN ('window', 'limit') AND granted IS NULL AND id IS DISTINCT FROM 'lost-row')
+GROUP BY rule, key, window_start, job, plan HAVING bool_or(lost_at IS NULL);
+"""
+_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES, _PLANS, _READER_AND_REPLAYS, _LABELS_OF_COMMITS, _AMENDMENTS, _OVERAGE)
 """Each leads to the next version. None may change once it is released, or take longer for a large archive."""
 _RELATIONS = """
     SELECT oid FROM pg_class WHERE oid IN (SELECT to_regclass(name) FROM unnest(

@@ -5,8 +5,11 @@ A standby can have no temporary table, and it ends long statements. So PostgreSQ
 
 import itertools
 import sqlite3
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
+
+from .text import NANOSECONDS
 
 
 class Entry(NamedTuple):
@@ -30,12 +33,21 @@ class Entry(NamedTuple):
     """It is empty for the rule's own limits, and None if the line does not say."""
     detail: str | None = None
     """A line's terms as JSON, or an erasure's fingerprint, or else a lost line's labels as JSON."""
+    overage: int | None = None
+    """The change of the row's overage. Lines of release 0.6.0 and before lack it, and the fields below."""
+    from_credits: int = 0
+    granted: int = 0
+    limit: int | None = None
+    start_ns: int | None = None
+    end_ns: int | None = None
+    """The window's exact dates. For a row of the export, `end_ns` is the row's own."""
+    left_ns: int | None = None
 
 
 Row = tuple[Any, ...]
 """The rule, the key, the fields of an `Entry`, the number, the reason, whether it is erased, and whether changed."""
 
-_ENTRY = 'position, at, kind, "window", tokens, used_after, credits, credits_after, id, lost_at, plan, detail'
+_ENTRY = ", ".join(f'"{name}"' for name in Entry._fields)
 
 
 class Scratch:
@@ -44,7 +56,7 @@ class Scratch:
         self._file.execute(f"CREATE TABLE lines (rule, key, {_ENTRY}, number, reason, erased, is_changed)")
 
     def add(self, rows: Iterable[Row]) -> None:
-        self._file.executemany(f"INSERT INTO lines VALUES ({', '.join(18 * '?')})", rows)
+        self._file.executemany(f"INSERT INTO lines VALUES ({', '.join((len(Entry._fields) + 6) * '?')})", rows)
 
     def run(self, query: str, *values: object) -> sqlite3.Cursor:
         return self._file.execute(query, values)
@@ -55,4 +67,19 @@ class Scratch:
             SELECT rule, key, {_ENTRY} FROM lines
             WHERE key IS NOT NULL AND ({condition}) ORDER BY rule, key, position"""
         for (rule, key), rows in itertools.groupby(self.run(query, *values), lambda row: row[:2]):
-            yield rule, key, (Entry._make(row[2:]) for row in rows)
+            yield rule, key, _named(Entry._make(row[2:]) for row in rows)
+
+
+def _named(entries: Iterable[Entry]) -> Iterator[Entry]:
+    """Gives each of a key's windows a `window` of its own: its start, rounded up as in lines that have no exact one.
+
+    Further windows that begin in the same second are a microsecond apart.
+    """
+    names: dict[int, float] = {}
+    taken: Counter[int] = Counter()
+    for entry in entries:
+        if (start := entry.start_ns) is not None and start not in names:
+            second = -(-start // NANOSECONDS)
+            names[start] = second + taken[second] / 1_000_000
+            taken[second] += 1
+        yield entry if start is None or names[start] == entry.window else entry._replace(window=names[start])

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
 
 from .._blocking import Client
@@ -99,20 +100,33 @@ class Source:
 
     def rules(self) -> list[dict[str, Any]]:
         """Those with a journal."""
-        return [rule for rule in self._all_rules() if rule.get("journal")]
+        return [rule for rule in self.all_rules() if rule.get("journal")]
 
-    def pages(self, rule: str, name: str, **query: str) -> Iterator[dict[str, Any]]:
+    def last_change(self, rule: str) -> float:
+        """When the rule was last changed, in seconds since 1970. It is 0 if the history no longer has that."""
+        changes = self.ask(Call("GET", target("history", rule=rule, top=1), ("changes",)))["changes"]
+        return float(changes[0]["atMs"]) / 1000 if changes else 0
+
+    def open_restore(self, rule: str) -> datetime | None:
+        """The time of the backup, if the rule's exports fail because of a restore."""
+        page = next(self.pages(rule, "usage", size=1, per="all", since="1970-01-01", partial="true"))
+        return datetime.fromisoformat(page["restored"]["backupAt"]) if "restored" in page else None
+
+    def close_restore(self, rule: str) -> None:
+        self.ask(Call("POST", target("restore", "close", rule=rule), ("closed",)))
+
+    def pages(self, rule: str, name: str, size: int = PAGE_SIZE, **query: str) -> Iterator[dict[str, Any]]:
         """The pages of the rule's list of `usage` or of `keys`."""
         after: str | None = None
         while True:
-            path = target("rules", rule, name, **query, top=PAGE_SIZE, after=after)
+            path = target("rules", rule, name, **query, top=size, after=after)
             yield (body := self.ask(Call("GET", path, (name,), is_large=True)))
             if (after := body["next"]) is None:
                 return
 
     def names(self, rule: str) -> Iterator[str]:
         """The rule's keys, also those that have only past usage. A name may come more than once."""
-        if any(one["name"] == rule for one in self._all_rules()):
+        if any(one["name"] == rule for one in self.all_rules()):
             yield from (key["key"] for page in self.pages(rule, "keys") for key in page["keys"])
             pages = self.pages(rule, "usage", per="all", since="1970-01-01", partial="true")
             yield from (row["key"] for page in pages for row in page["usage"])
@@ -120,5 +134,5 @@ class Source:
     def ask(self, call: Call) -> dict[str, Any]:
         return self._client._driver.run(self._client._calls._cluster.ask(call)).checked()
 
-    def _all_rules(self) -> list[dict[str, Any]]:
+    def all_rules(self) -> list[dict[str, Any]]:
         return list(self.ask(Call("GET", target("rules"), ("rules",), is_large=True))["rules"])

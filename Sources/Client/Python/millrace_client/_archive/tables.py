@@ -7,8 +7,9 @@ from typing import Literal, TypedDict
 from .database import Connection
 from .failure import Exit, Failure
 from .source import Line
+from .text import nanoseconds
 
-VERSION = 6
+VERSION = 7
 
 COLUMNS = (
     *("position", "number", "at", "kind", "rule", "key", "id", "labels", "made_by", "window_start"),
@@ -17,6 +18,9 @@ COLUMNS = (
 """Those of release 0.5.0 that a checksum covers."""
 LATER_COLUMNS = {"plan": 3, "terms": 4, "fingerprint": 4}
 """The others, each with the version that has added it."""
+ROW_COLUMNS = ("overage", "from_credits", "granted", "row_limit", "start_ns", "end_ns", "left_ns")
+"""What a line says of its row in the export. They share one hash."""
+ROW_VERSION = 7
 
 AmendmentKind = Literal["erase", "hash", "lose", "regain"]
 
@@ -88,11 +92,22 @@ def checksum(**replaced: str) -> str:
     later = (replaced.get(name, name) for name in LATER_COLUMNS)
     # A row keeps the checksum that it had before there were such columns.
     hashes = (f"CASE WHEN {value} IS NULL THEN 0 ELSE {_hash(value)} END" for value in later)
-    return f"({' # '.join((_hash(row), *hashes))})"
+    of_row = ", ".join(replaced.get(name, name) for name in ROW_COLUMNS)
+    last = f"CASE WHEN num_nonnulls({of_row}) = 0 THEN 0 ELSE {_hash(of_row)} END"
+    return f"({' # '.join((_hash(row), *hashes, last))})"
 
 
 def _hash(values: str) -> str:
     return f"('x' || encode(substr(sha256(record_send(ROW({values}))), 1, 8), 'hex'))::bit(64)::bigint"
+
+
+def row_values(line: Line) -> tuple[int | None, ...]:
+    """The values of `ROW_COLUMNS`."""
+    if "overage" not in line:
+        return (None,) * len(ROW_COLUMNS)
+    start, end = nanoseconds(line.get("exactStart") or line["window"]), nanoseconds(line["windowEnd"])
+    left = nanoseconds(line["leftAt"]) if "leftAt" in line else None
+    return line["overage"], line["fromCredits"], line.get("granted"), line["limit"], start, end, left
 
 
 def with_gap(lines: list[Line], *, last_number: int, missed: bool) -> list[Line]:

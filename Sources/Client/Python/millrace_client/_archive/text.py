@@ -1,9 +1,12 @@
 """Times and counts as text, and names that cannot act on a terminal."""
 
+import functools
 import hmac
 import re
 from datetime import UTC, datetime
 
+NANOSECONDS = 1_000_000_000
+"""In a second."""
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 
 
@@ -38,6 +41,19 @@ def shown(text: str) -> str:
 def seconds(time: str) -> float:
     """A node's time, in seconds since 1970."""
     return datetime.fromisoformat(time).timestamp()
+
+
+@functools.lru_cache(maxsize=4096)
+def nanoseconds(time: str) -> int:
+    """A node's time with all its digits. Two windows may begin within a microsecond."""
+    whole, _, fraction = time.removesuffix("Z").partition(".")
+    return int(seconds(f"{whole}Z")) * NANOSECONDS + int(fraction.ljust(9, "0"))
+
+
+def exact_utc(time: int) -> str:
+    """Takes nanoseconds since 1970."""
+    whole, fraction = divmod(time, NANOSECONDS)
+    return f"{utc(whole).removesuffix('Z')}.{fraction:09}Z"
 
 
 def utc(time: float) -> str:

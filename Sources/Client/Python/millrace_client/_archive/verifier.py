@@ -121,7 +121,7 @@ class Verifier:
                     "a restore has lost lines of the archive: let 'copy' mark them, and verify again"
                 )
         restores = Restores(self._scratch, self._state)
-        for rule, key, loss in restores.losses():
+        for rule, key, loss in restores.losses(self._source):
             self._report.loss(rule, key, loss)
         self._report.erasures(restores.erasures.undone(self._source), restores.erasures.nameless())
 
