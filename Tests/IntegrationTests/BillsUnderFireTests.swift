@@ -71,6 +71,7 @@ extension SystemTests {
             first.extraArguments = ["--cluster", "1=\(first.address)", "--data", folder]
             try cluster.start(first)
             try cluster.waitUntilWhole()
+            try #require(eventually(within: 60) { (try? run("close-restore", at: cluster)) != nil })
         }
 
         private func compare(_ books: [BilledCaller.Books], with cluster: ClusterHarness) throws {

@@ -33,7 +33,7 @@ extension SystemTests {
                 try #require(all.map(\.kind) == ["break", "call"] + Array(repeating: "set", count: 1_200))
                 #expect(try lines("journal --after " + all[1_199].cursor, at: shop) == Array(all[1_200...]))
                 let table: [Substring] = try shop.run("journal").split(separator: "\n")
-                #expect(table.count == 1_203 && table[0].hasPrefix("cursor,") && table[2].hasSuffix(",3,3,0,0,,,"))
+                #expect(table.count == 1_203 && table[0].hasPrefix("cursor,") && table[2].contains(",3,3,0,0,,,,0,0,"))
 
                 let log: String = shop.cluster.folder.file("errors")
                 let failing = try ChildProcess(

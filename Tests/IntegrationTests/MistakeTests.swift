@@ -171,12 +171,17 @@ extension SystemTests {
                     )
                     try #require(added.code == 0, "\(added)")
                 }
-                #expect(try desk.rows("ann") == [" 4"])
                 for options in ["", "--key ann", "--since 2020-01-01"] {
-                    #expect(try desk.run("usage api " + options).contains("restored from a backup of \(time)"))
+                    #expect(try desk.run("usage api " + options, code: 1).contains("'millrace close-restore'"))
+                    let partial: String = try desk.run("usage api --partial " + options)
+                    #expect(partial.contains("restored from a backup of \(time)"))
                 }
-                #expect(try desk.read("usage api", as: CommandDesk.Listed.self).restored?.backupAt == String(time))
+                let listed = try desk.read("usage api --partial", as: CommandDesk.Listed.self)
+                #expect(listed.restored?.backupAt == String(time))
                 #expect(try !desk.run("key list api").contains("warning"))
+                try desk.run("close-restore nothing", code: 1)
+                try desk.run("close-restore api")
+                #expect(try desk.rows("ann") == [" 4"])
             }
         }
 

@@ -42,6 +42,7 @@ extension SystemTests {
             arguments: ["46e70e1", "0cf80fe", "3c58bd2", "bdaaa6d9", "5355d903", "9ccee4b0"])
         func backup(release: String) throws {
             try ClusterHarness.run(nodes: 1, prepare: { restore(release, for: $0) }) { cluster in
+                try closeRestore(at: cluster.nodes[0])
                 try expectRules(of: release, at: cluster.nodes[0])
                 try expectUsage(at: cluster.nodes[0])
                 if hasAccounts(release) { try expectAccounts(at: cluster.nodes[0]) }
@@ -111,6 +112,7 @@ extension SystemTests {
                 node.extraArguments = ["--data", folder]
             }
             try ClusterHarness.run(nodes: 1, prepare: recover) { cluster in
+                try closeRestore(at: cluster.nodes[0])
                 try expectRules(of: archive, at: cluster.nodes[0])
                 try expectUsage(at: cluster.nodes[0])
                 if hasAccounts(archive) { try expectAccounts(at: cluster.nodes[0]) }
@@ -144,6 +146,7 @@ extension SystemTests {
                 if isBackup { restore(name, for: node) } else { unpack(name, for: node) }
             }
             try ClusterHarness.run(nodes: isBackup ? 1 : 3, with: ["--outage-refill", "never"], prepare: prepare) {
+                if isBackup { try closeRestore(at: $0.nodes[0]) }
                 try body($0.nodes[0], clock)
             }
         }
@@ -155,6 +158,11 @@ extension SystemTests {
             let arguments = ["-xzf", archive, "-C", URL(filePath: node.dataFolder).deletingLastPathComponent().path]
             let result = try? Binary.run(program: "/bin/tar", arguments, within: 180)
             #expect(result?.code == 0)
+        }
+
+        private func closeRestore(at node: ClusterHarness.Node) throws {
+            let answer: HTTPAnswer = try HTTPCall.send("POST /v1/restore/close", host: node.host, port: node.httpPort)
+            #expect(answer.status == 200, "\(answer)")
         }
 
         private func restore(_ release: String, for node: ClusterHarness.Node) {

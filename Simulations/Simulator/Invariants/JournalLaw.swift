@@ -3,8 +3,9 @@ package import MillraceLimiterCore
 /// Checks a journal as its reader can: from the lines and an export alone.
 ///
 /// Lines are numbered without a gap. Each one continues the one before it, for its window and for its key's credits. A
-/// window's last `usedAfter` is the sum of its rows in the export, each row is the sum of its plan's lines, and a
-/// key's last `creditsAfter` is its balance. Only a break or a gap that the reader is told of excuses a difference.
+/// window's last `usedAfter` is the sum of its rows in the export, and a key's last `creditsAfter` is its
+/// balance. Each row has the usage, credits and overage that its plan's lines add up to, and the limit and the end of
+/// the last one. Only a break or a gap that the reader is told of excuses a difference.
 package struct JournalLaw {
     /// What the lines since the last break say of a key.
     private struct Book {
@@ -13,16 +14,32 @@ package struct JournalLaw {
         var credits: Int64?
         var used: [Int64: Int64] = [:]
         /// By plan, for the windows whose lines are all known and name their plans.
-        var rows: [Int64: [String: Int64]] = [:]
+        var rows: [Int64: RowSums] = [:]
         /// The starts that two windows share, and whether a break has said that of the next line's.
         var twins: Set<Int64> = []
         var expectsTwin: Bool = false
+        /// The exact start of the first window in each second. Earlier lines name a window only by that second.
+        private var firsts: [Int64: Int64] = [:]
+
+        init(since: Int64, credits: Int64? = nil) {
+            self.since = since
+            self.credits = credits
+        }
+
+        /// The name of the window with this exact start in ``used`` and ``rows``.
+        mutating func window(from start: Int64) -> Int64 {
+            let second: Int64 = JournalLine.Figures.rounded(start)
+            if firsts[second] == nil { firsts[second] = start }
+            return firsts[second] == start ? second : start - 1
+        }
 
         /// A key that has had nothing before its lines.
         static let empty = Book(since: .min, credits: 0)
 
+        func isTwin(_ start: Int64) -> Bool { twins.contains(JournalLine.Figures.rounded(start)) }
+
         func usage(ofWindow start: Int64) -> Int64? {
-            twins.contains(start) ? nil : used[start] ?? (start > since ? 0 : nil)
+            isTwin(start) ? nil : used[start] ?? (start > since ? 0 : nil)
         }
     }
 
@@ -36,6 +53,8 @@ package struct JournalLaw {
     private var shelves: [String: Shelf] = [:]
     /// The rules that have had no calls before their next journal starts.
     package var newRules: Set<String> = []
+    /// The rules that have not changed since their journals have started.
+    package var steadyRules: Set<String> = []
     /// All lines with figures or terms, apart from those of keys that were erased since.
     package private(set) var lines: [JournalLine] = []
     /// The place behind the last line that it has seen.
@@ -74,27 +93,24 @@ package struct JournalLaw {
             lines.removeAll { $0.rule == line.rule && $0.key == key }
         } else if line.isErased {
             if line.key != nil || line.note != nil || line.terms != nil { return "is erased, but keeps its names" }
-        } else if line.kind == .terms {
+        } else if line.kind == .terms || line.kind == .planEnd {
             if line.key == nil || line.terms == nil || line.figures != nil { return "lacks its key or its terms" }
             lines.append(line)
         } else {
             guard let key = line.key, let figures = line.figures else { return "lacks its key or its figures" }
             guard let shelf = shelves[line.rule] else { return hasMissedLines ? nil : "is of a rule without a journal" }
             var book: Book = shelf.books[key] ?? shelf.blank
-            if book.expectsTwin { (book.twins, book.expectsTwin) = (book.twins.union([figures.window]), false) }
-            if let used = book.usage(ofWindow: figures.window), used + figures.tokens != figures.usedAfter {
+            let window: Int64 = figures.row.map { book.window(from: $0.start) } ?? figures.window
+            if book.expectsTwin { (book.twins, book.expectsTwin) = (book.twins.union([window]), false) }
+            if let used = book.usage(ofWindow: window), used + figures.tokens != figures.usedAfter {
                 return "does not continue a usage of \(used)"
             }
             if let credits = book.credits, credits + figures.credits != figures.creditsAfter {
                 return "does not continue a balance of \(credits)"
             }
-            if book.used[figures.window] == nil, figures.tokens == figures.usedAfter { book.rows[figures.window] = [:] }
-            if let plan = figures.plan {
-                book.rows[figures.window]?[plan, default: 0] += figures.tokens
-            } else {
-                book.rows[figures.window] = nil
-            }
-            (book.used[figures.window], book.credits) = (figures.usedAfter, figures.creditsAfter)
+            if book.used[window] == nil, figures.tokens == figures.usedAfter { book.rows[window] = RowSums() }
+            if let plan = figures.plan { book.rows[window]?.add(figures, to: plan) } else { book.rows[window] = nil }
+            (book.used[window], book.credits) = (figures.usedAfter, figures.creditsAfter)
             shelves[line.rule]!.books[key] = book
             lines.append(line)
         }
@@ -137,7 +153,8 @@ package struct JournalLaw {
         }
         let keys: Set<[UInt8]> = Set(shelf.books.keys).union((usage.keys + balances.keys).map(\.key))
         for key in keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
-            let (book, name): (Book, String) = (shelf.books[key] ?? shelf.blank, String(decoding: key, as: UTF8.self))
+            var book: Book = shelf.books[key] ?? shelf.blank
+            let name = String(decoding: key, as: UTF8.self)
             let balance: Int64 = balances.keys.first { $0.key == key }?.state.terms.credits ?? 0
             if let credits = book.credits, credits != balance {
                 return "\(name) of \(rule) has \(balance) credits, and its lines end with \(credits)"
@@ -145,16 +162,16 @@ package struct JournalLaw {
             let rows: [Int64: [WindowUsage]] = Dictionary(
                 grouping: usage.keys.filter { $0.key == key }.flatMap(\.usage)
             ) {
-                JournalLine.Figures.rounded($0.shownStart ?? $0.start)
+                book.window(from: $0.start)
             }
             let exported: [Int64: Int64] = rows.mapValues { $0.reduce(0) { $0 + $1.used } }
-            for (start, own) in rows.sorted(by: { $0.key < $1.key }) where !book.twins.contains(start) {
-                guard let sums = book.rows[start], let row = own.first(where: { sums[$0.plan ?? ""] != $0.used }) else {
-                    continue
+            for (start, own) in rows.sorted(by: { $0.key < $1.key }) where !book.isTwin(start) {
+                for row in own {
+                    guard
+                        let fault = book.rows[start]?.difference(from: row, mayHaveChanged: !steadyRules.contains(rule))
+                    else { continue }
+                    return "\(name) of \(rule), under \(row.plan ?? "no plan") from @\(start / 1_000_000_000), \(fault)"
                 }
-                return
-                    "\(name) of \(rule) has used \(row.used) under \(row.plan ?? "no plan") from @\(start / 1_000_000_000), "
-                    + "and its lines add up to \(sums[row.plan ?? ""] ?? 0)"
             }
             for start in Set(exported.keys).union(book.used.keys).sorted() {
                 guard let used = book.usage(ofWindow: start), used != exported[start] ?? 0,

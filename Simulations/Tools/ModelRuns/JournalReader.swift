@@ -14,8 +14,10 @@ final class JournalReader {
     func note(_ call: Model.Call) {
         if case .delete(let name) = call { periods[name] = .some(nil) }
         guard case .put(let rule) = call else { return }
+        law.steadyRules.remove(rule.name)
         if periods.updateValue(rule.journalPeriod, forKey: rule.name) == nil, rule.journalPeriod != nil {
             law.newRules.insert(rule.name)
+            law.steadyRules.insert(rule.name)
         }
     }
 

@@ -171,6 +171,7 @@ public struct ReplicatedState: ~Copyable {
                 batch, at: index, drift: parameters.drift, isAnswered: process == nil || process == batch.proposer)
             takeOverKeys()
             restores.follow(accounts.clock.time)
+            if !restores.all.isEmpty, outcomes != nil, format >= .audit { closeRestores(by: batch) }
             watches.review(watched, in: accounts)
             var effects: [Effect] = accounts.movedRules.isEmpty ? [] : [.moved(accounts.movedRules.takeAll())]
             if !accounts.endedPlans.isEmpty { effects.append(.plansEnded(accounts.endedPlans.takeAll())) }
@@ -220,6 +221,12 @@ public struct ReplicatedState: ~Copyable {
             let members = members
             return stamps.flatMap { ranges[$0.range].measure($0, by: node, isCertain: isCertain, among: members) }
                 + [.done(request, refusal: nil)]
+        }
+    }
+
+    private mutating func closeRestores(by batch: AccountBatch) {
+        for case .changeJournal(.closeRestore(let rule)) in batch.operations {
+            restores.close(rule: rule, among: rules)
         }
     }
 

@@ -1,10 +1,13 @@
 import MillraceAccounts
 import MillraceLimiterCore
 
-/// The restores that have led to this cluster, so that an export can say which calls it lacks.
+/// The restores that have led to this cluster, so that an export can say which calls it lacks. Once somebody has closed
+/// them, they are forgotten.
 struct Restores: Hashable, Sendable {
     /// Oldest first. The last one has no end until the first batch after it.
     var all: [Restore] = []
+    /// The rules under which they are closed already.
+    var closedRules: Set<String> = []
 
     /// Beyond so many, the oldest two become one.
     static let maximumCount: Int = 16
@@ -12,6 +15,7 @@ struct Restores: Hashable, Sendable {
     /// Notes a restore of a backup that has all calls up to this time.
     mutating func add(backupAt time: Int64) {
         follow(time)
+        closedRules = []
         all.append(Restore(backupAt: time, at: Period.latestTime))
         if all.count > Restores.maximumCount { all[...1] = [all[0].joined(with: all[1])] }
     }
@@ -22,11 +26,21 @@ struct Restores: Hashable, Sendable {
         all = all.map { Restore(backupAt: min($0.backupAt, now), at: min($0.at, now)) }
     }
 
+    /// Closes them under one of the `rules` in force, or else under all.
+    mutating func close(rule: String?, among rules: [VersionedRule]) {
+        guard let rule, !all.isEmpty else {
+            self = Restores()
+            return
+        }
+        closedRules = closedRules.union([rule]).filter { rules.place(ofRule: $0) != nil }
+    }
+
     /// Those that may have fallen into a window of an export, as one; nil if there are none.
     ///
     /// It goes by the rule and not by the rows: a key that has made calls only after the backup has no row.
     func affecting(_ query: KeyQuery, under policy: @autoclosure () -> AccountPolicy, at now: Int64) -> Restore? {
-        guard !all.isEmpty, let usage = query.usage, case let policy = policy() else { return nil }
+        guard !all.isEmpty, let usage = query.usage, case let policy = policy(), !closedRules.contains(policy.name)
+        else { return nil }
         let starts: [Int64] = zip(policy.periods, policy.spans).filter { query.wants($0.0) }.map { period, kept in
             let length: Int64 = period.span(ofWindows: 1)
             return switch usage {

@@ -421,6 +421,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Its answer comes in the same way.
     public mutating func changeJournal(_ change: JournalChange, number: UInt64, now: ClockTime) {
+        if case .closeRestore = change, replica.state.format < .audit {
+            return outputs.journalAnswers.append((number, .unavailable(.notUpgraded)))
+        }
         submit(.changeJournal(change), forReader: number, now: now)
     }
 

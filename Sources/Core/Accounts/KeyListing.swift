@@ -141,9 +141,8 @@ struct KeyListing {
 
     /// The rows of a window. The `present` one has the key's present plan.
     private func rows(of window: KeptWindow, present: Window, in account: Account, showsEmpty: Bool) -> [WindowUsage] {
-        let (billed, period, second): (Bill.Window, Period, Int64) = (
-            window.billed, present.terms.period!, 1_000_000_000
-        )
+        let billed: Bill.Window = window.billed
+        let period: Period = present.terms.period!
         var rows: WindowRows = Splitter.rows(of: window, in: account)
         if billed.end == present.counter.end, !now.semantics.billsWholeWindows {
             rows.follow(present.terms.plan, limit: present.limit, at: now.time)
@@ -152,20 +151,13 @@ struct KeyListing {
             now.closing.isClosedToReservations(billed.end, of: period, at: now.clock)
             || now.closing.isClosed(billed.end, of: period, at: now.clock)
                 && !books.holds.hasAny(in: present.terms.id, before: billed.end)
-        return rows.all.enumerated().compactMap { i, row in
-            let later = Int64(rows.all.count - 1 - i)
-            guard row.used > 0 || later == 0 && showsEmpty else { return nil }
-            var line = WindowUsage(
-                period: period, start: billed.start, end: later == 0 ? billed.end : row.leftAt, used: row.used)
-            (line.fromCredits, line.overage, line.limit, line.isFinal) = (
-                row.fromCredits, row.overage, row.limit, isFinal
-            )
+        return rows.usage(in: billed, per: period).compactMap { plan, usage in
+            guard usage.used > 0 || plan == rows.all.last?.plan && showsEmpty else { return nil }
+            var line: WindowUsage = usage
+            line.isFinal = isFinal
             // Nodes of the release before show the stored figure, even if a fault has put it above the usage.
             if now.semantics.billsWholeWindows { line.fromCredits = billed.fromCredits }
-            line.plan = policy.name(of: row.plan) ?? books.store.details.planNames[row.plan]
-            // Each later row needs a second of its own before the window's end.
-            let latest: Int64 = JournalLine.Figures.rounded(billed.end) - later * second
-            if later > 0, period.length >= second, line.end > latest { line.shownEnd = latest }
+            line.plan = policy.name(of: plan) ?? books.store.details.planNames[plan]
             return line
         }
     }

@@ -39,6 +39,18 @@ package struct JournalList: Codable, Equatable, Sendable {
         /// The change of the balance, and the balance after it.
         package var credits: Int64?
         package var creditsAfter: Int64?
+        /// The changes of the row's `overage` and `fromCredits`. Lines that version 0.6 has written lack these, and the
+        /// next five.
+        package var overage: Int64?
+        package var fromCredits: Int64?
+        /// The row's limit after the line, and what a grant has added to it.
+        package var limit: Int64?
+        package var granted: Int64?
+        /// The window's start to the nanosecond, if that differs from `window`.
+        package var exactStart: String?
+        package var windowEnd: String?
+        /// When the key has left the row's plan, if it has.
+        package var leftAt: String?
         /// The cause of a break.
         package var reason: String?
         /// True if the line has lost its key, id and labels because the key was erased; otherwise nil.

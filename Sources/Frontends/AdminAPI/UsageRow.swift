@@ -5,6 +5,8 @@ package struct UsageRow: Codable, Equatable, Sendable {
     @Nullable package var plan: String?
     package var per: String
     package var start: String
+    /// The window's start to the nanosecond, if that differs. It tells the journal's lines of this window from others.
+    package var exactStart: String?
     package var end: String
     /// It includes `fromCredits` and `overage`.
     package var used: Int64
@@ -38,6 +40,7 @@ package struct UsageRow: Codable, Equatable, Sendable {
             key: fields.decode(String.self, forKey: .key), per: fields.decode(String.self, forKey: .per),
             start: fields.decode(String.self, forKey: .start), end: fields.decode(String.self, forKey: .end),
             used: fields.decode(Int64.self, forKey: .used))
+        exactStart = try fields.decodeIfPresent(String.self, forKey: .exactStart)
         plan = try fields.decodeIfPresent(String.self, forKey: .plan)
         fromCredits = try fields.decode(Int64.self, forKey: .fromCredits)
         overage = try fields.decodeIfPresent(Int64.self, forKey: .overage) ?? 0

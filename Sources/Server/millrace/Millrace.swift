@@ -35,7 +35,8 @@ struct Millrace: AsyncParsableCommand {
         subcommands: [
             Dev.self, Serve.self, StatusCommand.self, TopCommand.self, RecordCommand.self, RulesCommand.self,
             KeyCommand.self, UsageCommand.self, NoticesCommand.self, JournalCommand.self, MemberCommand.self,
-            ClockCommand.self, BackupCommand.self, RestoreCommand.self, LogCommand.self, Check.self,
+            ClockCommand.self, BackupCommand.self, RestoreCommand.self, CloseRestoreCommand.self, LogCommand.self,
+            Check.self,
             SecretCommand.self, TokenCommand.self, Bench.self, ClientLoad.self, Study.self,
         ])
 

@@ -31,16 +31,34 @@ struct RestoresTests {
         #expect(try found(restores, .since(164 * day), onDay: 170) == nil)
     }
 
+    @Test func aRestoreIsClosedForOneRuleOrForAllUntilTheNextOne() throws {
+        let rules: [VersionedRule] = try ["api", "other"].map {
+            VersionedRule(rule: try Rule(name: $0, limit: .unlimited), version: 1)
+        }
+        var restores = Restores()
+        restores.add(backupAt: 130 * day)
+        restores.follow(133 * day)
+        for rule in ["other", "unknown"] { restores.close(rule: rule, among: rules) }
+        #expect(try found(restores, .current, onDay: 140) == [130, 133] && restores.closedRules == ["other"])
+        restores.close(rule: "api", among: rules)
+        #expect(try found(restores, .current, onDay: 140) == nil)
+        restores.add(backupAt: 135 * day)
+        #expect(try found(restores, .current, onDay: 140) != nil)
+        restores.close(rule: nil, among: rules)
+        #expect(restores == Restores())
+    }
+
     @Test func noRestoreIsForgottenOrLiesInTheFuture() throws {
         var restores = Restores()
         for time: Int64 in 100..<120 {
             restores.add(backupAt: time * day)
             restores.follow((time + 1) * day)
         }
+        restores.closedRules = ["other"]
         var (writer, other) = (ByteWriter(), Restores())
-        restores.encode(into: &writer)
+        restores.encode(into: &writer, format: .newest)
         var reader = ByteReader(writer.bytes)
-        try other.read(from: &reader)
+        try other.read(from: &reader, format: .newest)
         #expect(try other == restores && found(other, .current, onDay: 120) == [100, 120])
         other.follow(110 * day)
         #expect(try found(other, .current, onDay: 110) == [100, 110])

@@ -1,4 +1,5 @@
 import MillraceLimiterCore
+import TestSupport
 import Testing
 
 @testable import MillraceAccounts
@@ -27,12 +28,13 @@ struct JournalTests {
                 "call 90 90 0 0", "credits 0 90 50 50", "call 30 120 -20 30", "undo -30 90 20 50",
                 "reserve 30 120 -20 30",
                 "commit -15 105 15 45", "reserve 1 106 -1 44", "expire 0 106 0 44", "refund -10 96 6 50",
-                "set -96 0 0 50",
+                "grant 0 96 0 50", "set -96 0 0 50",
             ])
         #expect(Set(log.journal().entries.compactMap(\.line.figures?.window)) == [newYear])
     }
 
     @Test func aPurchaseContinuesTheRowWhoseSecondAnEmptyWindowShares() {
+        log.ledger.use(format: 15)
         log.edit(.used(4, per: nil), .newWindow)
         log.take(1)
         log.edit(.newWindow)
@@ -102,7 +104,8 @@ struct JournalTests {
         #expect(log.journal().entries.allSatisfy { $0.line.terms == nil })
     }
 
-    @Test func breaksSayWhereSumsAreNotPromised() {
+    @Test(arguments: [15, 16]) func breaksSayWhereSumsAreNotPromised(format: Int) {
+        log.ledger.use(format: format)
         log.follow([rule(quota(100), quota(9, .calendar(.day))).journaling(.calendar(.day))])
         log.wait(second / 10)
         for _ in 0..<2 {
@@ -112,20 +115,35 @@ struct JournalTests {
         log.leap(by: -2 * hour)
         log.apply([.setClock])
         log.follow([])
-        #expect(reasons == [.started, .period, .window, .clock, .stopped])
+        #expect(reasons == [.started, .period] + (format == 15 ? [.window] : []) + [.clock, .stopped])
     }
 
     @Test(arguments: 0..<4 as Range<UInt64>)
     func theLinesAddUpUnderAnyOperations(group: UInt64) throws {
         var rows: Int = 0
         for seed in 0..<4 as Range<UInt64> {
-            var random = try RandomLog(seed: group << 8 | seed, format: seed == 0 ? 14 : 15)
+            var random = try RandomLog(seed: group << 8 | seed, format: min(14 + Int(seed), 16))
             _ = try random.run(batches: 100, restarts: true)
-            random.upgrade(to: 15)
+            random.upgrade(to: 16)
             _ = try random.run(batches: 100, restarts: true)
             rows += random.law.checkedRows
         }
         #expect(rows > 100)
+    }
+
+    /// With many permits, a call often names one key under several plans.
+    @Test(arguments: Tier.sample(112..<172 as Range<UInt64>, first: 4))
+    func theLinesOfLargeCallsAddUp(seed: UInt64) throws {
+        var random = try RandomLog(seed: seed, format: 16)
+        random.mostPermits = 12
+        _ = try random.run(batches: 160, restarts: false)
+    }
+
+    /// Entries of log format 14 must keep their lines.
+    @Test(.long) func theLinesOfALargeCallInFormat14DoNotAddUp() throws {
+        var random = try RandomLog(seed: 115, format: 14)
+        random.mostPermits = 12
+        withKnownIssue { _ = try random.run(batches: 400, restarts: false) }
     }
 
     // MARK: The reader

@@ -357,6 +357,14 @@ struct RandomLog: ~Copyable {
         (line.tokens, line.credits) = (random.pick([0, 7, 90, 300, -7, -90]), random.pick([0, 0, -7, -90, 7]))
         line.row = random.pick([.ofPresentPlan, .ofPlan(nil), .ofPlan("pro"), .ofPlan("lean"), .ofPlan("free")])
         line.at = one(in: 2) ? line.window : nil
+        guard format >= 16, one(in: 2) else { return line }
+        let end: Int64 = line.window + random.pick([1, 4, 16, 16]) * period.length / 16
+        line.details = JournalLine.Row(start: line.window, end: end, limit: random.pick([nil, 0, 100, 1_000]))
+        line.details?.leftAt = one(in: 3) ? line.window + 1 : nil
+        line.details?.overage = random.pick([0, 0, 7, 90, -7])
+        line.details?.fromCredits = random.pick([0, -line.credits, 7])
+        line.details?.granted = random.pick([0, 0, 0, 50, -50])
+        line.beginsWindows = one(in: 3)
         return line
     }
 

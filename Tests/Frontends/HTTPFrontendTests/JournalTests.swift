@@ -180,6 +180,35 @@ import Testing
         }
     }
 
+    @Test func aLineAndItsReplayNameTheirRowToTheNanosecond() async throws {
+        var row = JournalLine.Row(start: 7_000_000_005, end: 9_000_000_000, limit: nil)
+        row.leftAt = 8_500_000_000
+        row.overage = -4
+        row.fromCredits = 3
+        row.granted = 2
+        var line = JournalLine(.grant, at: 0, rule: "sold")
+        line.figures = .init(window: row.start, tokens: 0, usedAfter: 1, credits: 0, creditsAfter: 0, plan: "")
+        line.figures?.row = row
+        let sums: String = #""overage":-4,"fromCredits":3,"limit":null,"granted":2"#
+        let start: String = #""1970-01-01T00:00:07.000000005Z""#
+        let ends: String = #""windowEnd":"1970-01-01T00:00:09Z","leftAt":"1970-01-01T00:00:08.500000000Z""#
+        let text = String(buffer: JournalJSON.text(of: JournalPage([line], next: .init(cluster: 1, count: 1))))
+        #expect(text.contains(#""kind":"grant""#) && text.contains(#"\#(sums),"exactStart":\#(start),\#(ends)}"#))
+        try await Till.run { [row] (till) async throws in
+            func status(_ fields: String) async throws -> Int {
+                let body: String = #"{"rule":"sold","key":"a","lines":[{"window":\#(start),\#(fields)}]}"#
+                return try await till.post("journal/replay", body, id: "r").status
+            }
+            #expect(try await status("\(sums),\(ends)") == 200)
+            var lost = LostLine(window: row.start)
+            lost.details = row
+            #expect(till.bench.control.state.withLock { $0.keyRequests.last?.0.items[0].action } == .replay(lost))
+            for wrong in [sums, #""windowEnd":"1970-01-01""#, #""newWindow":true"#, #"\#(ends),"limit":-1"#] {
+                #expect([400, 422].contains(try await status(wrong)), "\(wrong)")
+            }
+        }
+    }
+
     @Test func aLongAnswerEndsEarlyWithTheCursorOfItsLastLine() throws {
         var line = JournalLine(.erase, at: 0, rule: "llm")
         line.key = Array(repeating: 1, count: Rule.maximumKeyBytes)

@@ -62,7 +62,11 @@ import Testing
     @Test func anExportThatCannotBeCompleteFails() async throws {
         var (old, unnamed): (KeyPage, KeyPage) = (KeyPage(), KeyPage())
         (old.missingUntil, unnamed.isIncomplete) = (Self.newYear, true)
+        var restored = KeyPage()
+        restored.restored = Restore(backupAt: Self.newYear, at: Self.newYear)
         let cases: [(KeyPage, String, Int, String)] = [
+            (restored, "usage", 410, "'millrace close-restore'"), (restored, "keys/a/usage", 410, #""backupAt""#),
+            (restored, "usage?partial=true", 200, #""backupAt""#),
             (old, "usage?since=2026-01-01", 410, #""missingUntil":"2027-01-01T00:00:00Z"}"#),
             (old, "usage?since=2026-01-01&format=csv&partial=false", 410, "usage-incomplete"),
             (old, "keys/a/usage?since=2026-01-01", 410, "usage-incomplete"), (old, "keys/a/usage", 200, "missingUntil"),

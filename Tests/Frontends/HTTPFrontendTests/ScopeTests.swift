@@ -19,7 +19,7 @@ import Testing
         ("POST", "/v1/reserve/x/progress", "{}", "decide"), ("GET", "/v1/journal", "", "journal"),
         ("POST", "/v1/journal/acknowledge", "{}", "journal"), ("GET", "/v1/journal/readers", "", "journal"),
         ("DELETE", "/v1/journal/readers/x", "", "journal"), ("PUT", "/v1/journal/settings", "{}", "admin"),
-        ("POST", "/v1/journal/replay", "{}", "admin"),
+        ("POST", "/v1/journal/replay", "{}", "admin"), ("POST", "/v1/restore/close", "", "admin"),
         ("GET", "/v1/rules", "", "read"),
         ("GET", "/v1/rules/api", "", "read"), ("GET", "/v1/cluster", "", "read"), ("GET", "/v1/keys", "", "read"),
         ("GET", "/v1/events", "", "read"), ("GET", "/v1/record", "", "admin"),

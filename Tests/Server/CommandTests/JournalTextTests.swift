@@ -20,12 +20,14 @@ struct JournalTextTests {
             #"""
             {"cursor":"c1","number":7,"at":"2027-01-14T09:30:00.123456Z","kind":"undo","rule":"api","key":"=1+1",
              "id":"a\u001b[2J\n,\\xff","labels":{"b":"\#u{202E}\"","a":"\u0007"},"window":"2027-01-01T00:00:00Z",
-             "tokens":-30,"usedAfter":0,"credits":20,"creditsAfter":480,"plan":"pro"}
+             "tokens":-30,"usedAfter":0,"credits":20,"creditsAfter":480,"plan":"pro","overage":-10,"fromCredits":-20,
+             "limit":null}
             """#)
         #expect(
             try cells(page) == [
                 "c1", "7", "2027-01-14T09:30:00.123456Z", "undo", "api", "'=1+1", #"a\x1b[2J\x0a,\xff"#,
                 #"{"a":"\u0007","b":"\u202e\""}"#, "", "2027-01-01T00:00:00Z", "-30", "0", "20", "480", "", "", "pro",
+                "-10", "-20", "",
             ])
         #expect(try cells(page).count == JournalOutput.heading.split(separator: ",").count)
         #expect(try [JSONDecoder().decode(JournalList.Line.self, from: page.json)] == page.list.lines)

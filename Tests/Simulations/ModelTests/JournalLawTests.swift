@@ -43,6 +43,27 @@ struct JournalLawTests {
         #expect((law.add(page([call(1, to: 9)], after: 3, missed: missed)) == nil) == missed)
     }
 
+    /// The line has 30 overage under a limit of 100.
+    @Test(arguments: [
+        (30, 100, false, true), (31, 100, true, false), (30, 90, false, false), (20, 110, true, true),
+        (19, 110, true, false), (31, 110, true, false),
+    ])
+    func aRowHasTheOverageOfItsLinesOrFollowsItsRule(overage: Int64, limit: Int64, hasChanged: Bool, isRight: Bool) {
+        var line: JournalLine = call(130, to: 130)
+        line.figures?.plan = ""
+        line.figures?.row = JournalLine.Row(start: 100 * Self.second, end: 300 * Self.second, limit: 100)
+        line.figures?.row?.overage = 30
+        var law = JournalLaw()
+        law.steadyRules = hasChanged ? [] : ["r"]
+        #expect(law.add(page([start(), line])) == nil)
+        var row = WindowUsage(period: .calendar(.day), start: 100 * Self.second, end: 300 * Self.second, used: 130)
+        row.overage = overage
+        row.limit = limit
+        var export = KeyPage()
+        export.keys = [KeyPage.Entry(key: Self.key, state: KeyState(limits: []), usage: [row])]
+        #expect((law.difference(of: "r", usage: export, balances: export) == nil) == isRight)
+    }
+
     @Test(arguments: [([5], [5], true), ([5], [6], false), ([5], [], false), ([], [5], false)])
     func aWindowsLastLineIsItsRow(lines: [Int64], rows: [Int64], isRight: Bool) {
         var (law, export) = (JournalLaw(), KeyPage())

@@ -63,7 +63,7 @@ extension ReplicatedState {
         if format >= .keys { try accounts.read(from: &reader) }
         followRules()
         if format >= .slots { slots = try reader.readSlotTable() }
-        if format >= .ledger { try restores.read(from: &reader) }
+        if format >= .ledger { try restores.read(from: &reader, format: format) }
         // Earlier formats end here if there have never been domains.
         if format >= .rows || reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
         if format >= .rows { try watches.read(from: &reader) }

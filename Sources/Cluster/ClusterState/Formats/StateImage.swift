@@ -74,7 +74,7 @@ public struct StateImage: Sendable {
         writer.write(UInt32(maximumKeys))
         accounts.encode(into: &writer)
         writer.write(slots)
-        restores.encode(into: &writer)
+        restores.encode(into: &writer, format: format)
         writer.write(domains)
         watches.encode(into: &writer)
         return writer.bytes

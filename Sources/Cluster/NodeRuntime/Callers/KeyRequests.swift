@@ -61,6 +61,10 @@ struct KeyRequests: ~Copyable {
         if asker.client != nil, request.items.contains(where: \.action.isReplay) {
             return .answer(.refused("only an operator can replay lines: use POST /v1/journal/replay"), to: asker)
         }
+        if state.format < .audit, request.items.contains(where: \.action.replaysRow) {
+            return .answer(
+                .unavailable("some nodes run an older version, which cannot do this: upgrade all nodes"), to: asker)
+        }
         if let refusal = refusal(of: request, state: state, directory: directory, accounts: accounts, now: now) {
             return .answer(refusal, to: asker)
         }

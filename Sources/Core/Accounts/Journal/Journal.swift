@@ -16,6 +16,11 @@ package struct Journal: Sendable {
         var counted: Int64?
         /// The plan that has counted it.
         var plan: PlanID?
+        /// The tokens of a grant for one window.
+        var granted: Int64 = 0
+
+        /// Whether its note is that of a change of the key, and not of a call.
+        var isOfRequest: Bool { kind == .set || kind == .grant }
 
         init(_ kind: JournalLine.Kind, note: CallNote? = nil) { (self.kind, self.note) = (kind, note) }
     }
@@ -71,6 +76,11 @@ package struct Journal: Sendable {
         lostPlans: [PlanID: String], at now: Moment
     ) {
         guard let key = (new.name ?? old.name)?.key else { return }
+        guard now.semantics.lacksAudit else {
+            let lines = RowLines(cause: cause, policy: policy, lostPlans: lostPlans, now: now)
+            for line in lines.lines(of: key, from: old, to: new, in: period) { add(line, of: new.id) }
+            return
+        }
         var line = JournalLine(cause.kind, at: now.time, rule: policy.name)
         (line.keyBytes, line.note, line.by) = (key, cause.note, cause.by)
         // Credits that a take-back had missed come back whole, and then go in a line of their own.

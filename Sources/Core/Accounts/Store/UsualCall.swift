@@ -154,6 +154,11 @@ struct UsualCall {
             window: window.start, tokens: request.cost,
             usedAfter: count.counterAfter.used, credits: -paid, creditsAfter: oldCredits - paid,
             plan: precedent.plan.name)
+        guard !books.now.semantics.lacksAudit else { return line }
+        var row = JournalLine.Row(start: window.start, end: window.end, limit: window.limit < 0 ? nil : window.limit)
+        row.overage = count.overageAfter - count.overageBefore
+        row.fromCredits = count.paid
+        line.figures?.row = row
         return line
     }
 

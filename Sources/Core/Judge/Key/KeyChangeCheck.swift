@@ -105,6 +105,10 @@ package struct KeyChangeCheck {
             return "rule '\(request.rule)' has no journal: give it the one that has written these lines"
         case .replay(let line) where max(line.window, line.at ?? 0) > now.time + LostLine.greatestLead:
             return "a line lies in the future of the cluster's clock: look at 'millrace clock'"
+        case .replay(let line) where line.details != nil && now.semantics.lacksAudit:
+            return "some nodes run an older version, which cannot replay overage: upgrade all nodes"
+        case .replay(let line) where line.details.map(isTooLong) == true:
+            return "a line's window is longer than the period of the journal of rule '\(request.rule)' allows"
         case .replay(let line): return policy.refusal(ofPlan: line.plan, rule: request.rule)
         case .newWindow where lacksWindows, .thenNewWindow where lacksWindows: return lacking("with windows to begin")
         case .refund where lacksWindows: return lacking("with windows to refund to")
@@ -116,6 +120,12 @@ package struct KeyChangeCheck {
             return "key '\(shownKey)' has no quota with windows: give 'until' a duration or a time"
         default: return nil
         }
+    }
+
+    /// A window of the calendar can take in a sliver of the one before it.
+    private func isTooLong(_ row: JournalLine.Row) -> Bool {
+        let length: Int64 = policy.periods.first { $0.counter == policy.journal }?.length ?? 0
+        return row.end > max(row.start, now.time) + 2 * length
     }
 
     private func lacking(_ what: String) -> String {

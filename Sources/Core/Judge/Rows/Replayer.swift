@@ -2,7 +2,8 @@ package import MillraceLimiterCore
 
 /// Puts a ``LostLine`` back into its key's rows and balance (docs/internals/log.md, "Replaying lines").
 ///
-/// The call was judged when it was made, so no limit has a say, and the line's figures decide what credits pay.
+/// The call was judged when it was made, so no limit has a say, and the line's figures decide what credits pay. In the
+/// journal's period, ``RowReplayer`` also takes the overage from the line, unless the line is too old to have it.
 struct Replayer {
     private let line: LostLine
     private let customer: Customer
@@ -21,25 +22,60 @@ struct Replayer {
     /// The key must have its ``Account/holds``.
     func apply(to account: inout Account) {
         let plan: PlanID = account.plan(of: line, under: policy, at: now.time)
+        // Another cluster's clock may have been ahead.
+        let details: JournalLine.Row? = line.details.flatMap { $0.start <= now.time ? $0 : nil }
         // A key without a stored plan has that of its last request.
-        let customer = Customer(key: customer.key, plan: account.name == nil ? plan : nil)
+        let isOfLastRequest: Bool =
+            details.map { $0.leftAt == nil && now.time < $0.end && account.plan == nil } ?? (account.name == nil)
+        let customer = Customer(key: customer.key, plan: isOfLastRequest ? plan : nil)
         let credits: Int64 = changeBalance(of: &account)
         let counters: ShortList<CounterTerms> = account.counters(
             under: .rule(account.setting.rule, plan: plan), at: now.clock)
         let payer: BucketID? = counters.first(where: \.takesCredits)?.id
         var spent: Int64 = 0
         Bookkeeper(at: now).update(&account, as: Customer(key: customer.key))
+        if details != nil { Bookkeeper(at: now).name(&account, as: customer, usedUntil: UInt32(now.time >> 31) + 1) }
         for (terms, period) in counters.withWindows {
             let isOfJournal: Bool = period.counter == journal.counter
+            if let details, isOfJournal {
+                let replayer = RowReplayer(
+                    line: line, details: details, terms: terms, period: period, customer: customer, policy: policy,
+                    now: now)
+                spent += replayer.apply(lacking: credits - line.credits, to: &account)
+                continue
+            }
+            if let details { follow(details, in: terms, per: period, of: customer, &account) }
             let isLonger: Bool = period.length >= journal.length
             guard let time = isOfJournal ? line.window : line.at ?? (isLonger ? line.window : nil) else { continue }
-            let paid: Int64 = terms.id == payer || payer == nil && isOfJournal ? -credits : 0
+            let isPayer: Bool = terms.id == payer || payer == nil && isOfJournal
+            let paid: Int64 = isPayer && details?.fromCredits ?? 0 == 0 ? -credits : 0
             let windows = PastWindows(terms, per: period, of: customer, under: policy, at: now)
             windows.change(at: min(time, now.time), opens: line.tokens > 0, in: &account) { window, start, account in
                 spent += count(paying: paid, in: &window, since: start, terms, &account)
             }
         }
         account.newCredits += max(0, (Amount(credits) + spent).value)
+    }
+
+    /// Repeats a new window and a grant in another period than the journal's. Both reach all of a key's quotas.
+    private func follow(
+        _ details: JournalLine.Row, in terms: CounterTerms, per period: Period, of customer: Customer,
+        _ account: inout Account
+    ) {
+        var timeline = Timeline(terms, per: period, of: account, at: now)
+        let wasOpen: Bool = timeline.windows.contains {
+            $0.billed.start < details.start && details.start < $0.billed.end
+        }
+        if line.beginsWindows, terms.hasWindows || wasOpen, !timeline.hasWindow(from: details.start) {
+            _ = timeline.arrange(from: details.start, to: terms.end(ofWindowAt: details.start))
+            timeline.store(of: customer, in: &account)
+        }
+        var window: Window = account.window(terms, at: now)
+        guard details.granted != 0, terms.hasWindows,
+            line.at ?? line.window >= terms.start(ofWindowEnding: window.counter.end)
+        else { return }
+        window.counter.granted = min(Quota.maximumTokens, max(0, window.counter.granted + details.granted))
+        Bookkeeper(at: now).store(window, of: customer, in: &account)
     }
 
     /// Returns the change. A take-back that has missed credits has a line of its own, so this pays no debt.

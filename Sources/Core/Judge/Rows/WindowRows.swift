@@ -71,6 +71,23 @@ package struct WindowRows: Equatable, Sendable {
     /// See ``LimitStanding/exempt``.
     var exempt: Int64 { all.reduce(0) { $0 + $1.free + $1.overage } - last.overage }
 
+    /// Each row as an export has it, also an empty last one. The caller names the plans.
+    package func usage(in billed: Bill.Window, per period: Period) -> [(plan: PlanID, usage: WindowUsage)] {
+        let second: Int64 = 1_000_000_000
+        return all.enumerated().map { i, row in
+            let later = Int64(all.count - 1 - i)
+            var usage = WindowUsage(
+                period: period, start: billed.start, end: later == 0 ? billed.end : row.leftAt, used: row.used)
+            usage.fromCredits = row.fromCredits
+            usage.overage = row.overage
+            usage.limit = row.limit
+            // Each later row needs a second of its own before the window's end.
+            let latest: Int64 = JournalLine.Figures.rounded(billed.end) - later * second
+            if later > 0, period.length >= second, usage.end > latest { usage.shownEnd = latest }
+            return (row.plan, usage)
+        }
+    }
+
     // MARK: Changes
 
     /// Notes the plan and the limit that the key has from `time` on. The limit includes a new `grant`.
@@ -163,6 +180,54 @@ package struct WindowRows: Equatable, Sendable {
         all[i].fromCredits += paid
         all[i].overage += fitting - included - paid
         return paid
+    }
+
+    /// Gives a plan's row the limit and the place that a lost line names, and moves no tokens. Without `leftAt`, it
+    /// becomes the last row, and the one that was last is left at `time`. With it, it must not be the last row.
+    mutating func put(_ plan: PlanID, limit: Int64?, leftAt: Int64?, at time: Int64) {
+        precondition(leftAt == nil || plan != last.plan, "a window would lose its last row")
+        if leftAt == nil, plan != last.plan { all[all.count - 1].leftAt = time }
+        var row: PlanRow = all.first { $0.plan == plan } ?? PlanRow(plan: plan, limit: nil)
+        all.removeAll { $0.plan == plan }
+        row.limit = limit
+        row.leftAt = leftAt ?? 0
+        guard let leftAt else {
+            row.preceding = 0
+            return all.append(row)
+        }
+        all.insert(row, at: all.dropLast().firstIndex { $0.leftAt > leftAt } ?? all.count - 1)
+    }
+
+    /// Changes a plan's row by the figures of a lost line. What reservations hold stays. Returns the change of the
+    /// part that credits have paid.
+    ///
+    /// The `overage` is the one that arose under the limit of that time. The last row's limit may have risen since, and
+    /// then forgives it. So the order of the lines does not matter.
+    mutating func add(_ tokens: Int64, fromCredits: Int64, overage: Int64, to plan: PlanID, holds: [PlanHold]) -> Int64
+    {
+        guard let i = all.firstIndex(where: { $0.plan == plan }) else { preconditionFailure("the plan has no row") }
+        let old: PlanRow = all[i]
+        let held: Held = held(inRow: i, by: holds)
+        let used: Int64 = max(min(held.tokens, old.used), old.used + min(tokens, .max - self.used))
+        var row: PlanRow = old
+        row.fromCredits = min(
+            used, max(min(held.credits, old.fromCredits), (Amount(old.fromCredits) + fromCredits).value))
+        let arisen: Int64 = min(used - row.fromCredits, max(0, (Amount(old.level.overage) + overage).value))
+        let others: Int64 = used - row.fromCredits - arisen
+        row.forgiven = min(old.forgiven, arisen)
+        row.overage = arisen - row.forgiven
+        row.free = row.limit == nil ? max(0, others - (old.included - old.forgiven)) : min(old.free, others)
+        row.included = others - row.free + row.forgiven
+        row.marks.trim(to: row.level)
+        all[i] = row
+        // Only later rows can have used the room that such a row seems to have.
+        if i < all.count - 1, row.overage > 0 { all[i].preceding = Quota.maximumTokens }
+
+        all = all.dropLast().filter { $0.used > 0 } + [last]
+        let limit: Int64? = last.limit
+        all[all.count - 1].limit = nil
+        change(limitTo: limit)
+        return row.fromCredits - old.fromCredits
     }
 
     /// Makes sure that a plan has a row, for calls that a restore has lost. Returns the row's place in ``all``.

@@ -83,7 +83,7 @@ package struct Bookkeeper {
     }
 
     /// A counter that has just opened its window, with the time until which it is kept.
-    private func dated(_ new: Counter, by terms: CounterTerms, of customer: Customer?, in account: inout Account)
+    func dated(_ new: Counter, by terms: CounterTerms, of customer: Customer?, in account: inout Account)
         -> Counter
     {
         let keepsEnds: Bool = !now.semantics.movesWindowEnds

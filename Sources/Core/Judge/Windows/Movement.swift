@@ -1,8 +1,6 @@
 package import MillraceLimiterCore
 
-/// What one operation has done to one row of the period that a rule's journal explains.
-///
-/// Movements come from comparing a key before and after, so no operation can forget its line.
+/// A ``RowChange`` while the log ``Semantics/lacksAudit``. It knows only of tokens.
 package struct Movement: Sendable {
     /// The start of the window.
     package let start: Int64
@@ -97,16 +95,7 @@ extension Account {
     private func latestRows(in journal: UInt64, under policy: AccountPolicy, at now: Moment) -> (
         rows: [KeptWindow], used: Int64
     ) {
-        let all: ShortList<CounterTerms> = counters(requesting: name?.plan ?? .none, at: now.time)
-        // A snapshot may give a key two quotas for one period. Then its counters can lack another one.
-        let found: CounterTerms? =
-            all.first { $0.period?.counter == journal }
-            ?? policy.periods.first { $0.counter == journal }.map {
-                CounterTerms($0, quota: nil, of: id, limit: LimitNumber(rule: setting.rule))
-            }
-        guard let terms = found, let period = terms.period else {
-            preconditionFailure("the journal of rule '\(policy.name)' explains a period that the rule lacks")
-        }
+        let (terms, period): (CounterTerms, Period) = counter(ofJournal: journal, under: policy, at: now)
         let (tally, window): (Tally, Window) = (self[counter: terms.id], window(terms, at: now))
         var bill: Bill = tally.bill(of: window, at: now)
         // The tokens belong to the plan on the stored bill.

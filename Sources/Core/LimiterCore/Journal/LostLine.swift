@@ -77,3 +77,8 @@ public struct LostLine: Hashable, Sendable {
         beginsWindows = parts & 4 != 0
     }
 }
+
+extension KeyRequest.Action {
+    /// Whether it puts a line back with its ``LostLine/details``, which needs log format 16.
+    package var replaysRow: Bool { if case .replay(let line) = self { line.details != nil } else { false } }
+}

@@ -65,7 +65,9 @@ enum JournalBody {
         let start: Int = json.offset
         var line = LostLine(window: 0)
         var (window, id, labels): (Int64?, [UInt8]?, [CallNote.Label]) = (nil, nil, [])
-        try KeyBody.object(&json, body, fields: ["window", "at", "plan", "tokens", "credits", "id", "labels"]) {
+        var details = DetailFields()
+        let fields: [String] = ["window", "at", "plan", "tokens", "credits", "id", "labels"] + DetailFields.names
+        try KeyBody.object(&json, body, fields: fields) {
             (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
             switch name {
             case "window": window = try time(&json, body, field: "window")
@@ -74,6 +76,8 @@ enum JournalBody {
             case "tokens": line.tokens = try json.integer(body, field: "tokens", mayBeNegative: true)
             case "credits": line.credits = try json.integer(body, field: "credits", mayBeNegative: true)
             case "id": id = KeyText.key(of: try json.string(body, field: "id").string(in: body))
+            case "newWindow": line.beginsWindows = try json.boolean(body, field: "newWindow")
+            case _ where DetailFields.names.contains(name): try details.read(name, &json, body)
             default:
                 try json.list(body, from: "{", to: "}") {
                     (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
@@ -83,6 +87,7 @@ enum JournalBody {
             }
         }
         line.window = try present(window, "window", at: start)
+        line.details = try details.row(from: line.window, at: start)
         guard id != nil || !labels.isEmpty else { return line }
         // A note drops one pair of quotes, and the id's own quotes must stay.
         let quoted: [UInt8] = [0x22] + (try present(id, "id", at: start)) + [0x22]
@@ -90,6 +95,35 @@ enum JournalBody {
             throw ScanError(offset: start, message: "\(error)")
         }
         return line
+    }
+
+    /// The fields of a lost line that make its ``LostLine/details``.
+    private struct DetailFields {
+        static let names: [String] = ["windowEnd", "leftAt", "limit", "overage", "fromCredits", "granted", "newWindow"]
+
+        private var row: JournalLine.Row?
+        private var end: Int64?
+
+        mutating func read(_ name: String, _ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
+            var new: JournalLine.Row = row ?? JournalLine.Row(start: 0, end: 0, limit: nil)
+            switch name {
+            case "windowEnd": end = try time(&json, body, field: "windowEnd")
+            case "leftAt": new.leftAt = try time(&json, body, field: "leftAt")
+            case "limit": new.limit = json.take(word: "null", body) ? nil : try json.integer(body, field: "limit")
+            case "overage": new.overage = try json.integer(body, field: "overage", mayBeNegative: true)
+            case "fromCredits": new.fromCredits = try json.integer(body, field: "fromCredits", mayBeNegative: true)
+            default: new.granted = try json.integer(body, field: "granted", mayBeNegative: true)
+            }
+            row = new
+        }
+
+        /// Nil if the line has none of them.
+        func row(from start: Int64, at offset: Int) throws(ScanError) -> JournalLine.Row? {
+            guard var row else { return nil }
+            row.start = start
+            row.end = try present(end, "windowEnd", at: offset)
+            return row
+        }
     }
 
     private static func time(_ json: inout JSONScanner, _ body: Span<UInt8>, field: StaticString) throws(ScanError)

@@ -10,7 +10,7 @@ struct JournalJSON: ~Copyable {
     /// An answer ends with the line that makes it longer than this. Escapes can make a line six times as long.
     static let maximumBytes: Int = 4 << 20
     /// About the length of an ordinary line.
-    private static let lineBytes: Int = 320
+    private static let lineBytes: Int = 400
     private static let second: Int64 = 1_000_000_000
 
     private var text: TextBytes
@@ -57,10 +57,27 @@ struct JournalJSON: ~Copyable {
             if let plan = figures.plan {
                 if plan.isEmpty { text.add(#","plan":null"#) } else { text.add(#","plan":"#, quoted: plan) }
             }
+            if let row = figures.row { add(row, shownFrom: figures.window) }
         }
         if let terms = line.terms { text += #","terms":{\#(terms.all.map(\.json).joined(separator: ","))}"# }
         if let reason = line.reason { text.add(#","reason":"#, quoted: "\(reason)") }
         text.add(line.isErased ? #","erased":true}"# : "}")
+    }
+
+    private mutating func add(_ row: JournalLine.Row, shownFrom window: Int64) {
+        text.add(#","overage":"#, row.overage)
+        text.add(#","fromCredits":"#, row.fromCredits)
+        if let limit = row.limit { text.add(#","limit":"#, limit) } else { text.add(#","limit":null"#) }
+        if row.granted != 0 { text.add(#","granted":"#, row.granted) }
+        if row.start != window { add(#","exactStart":""#, exactly: row.start) }
+        add(#","windowEnd":""#, exactly: row.end)
+        if let time = row.leftAt { add(#","leftAt":""#, exactly: time) }
+    }
+
+    private mutating func add(_ label: StaticString, exactly time: Int64) {
+        add(label, secondOf: time)
+        if time % Self.second != 0 { text += TimeText.fraction(of: time) }
+        text.add(#"Z""#)
     }
 
     private mutating func add(_ note: CallNote) {

@@ -108,6 +108,17 @@ struct JournalRoutes: Sendable {
         return AdminRoutes.ok(encoding: ["replayed": request.items.count]).marked(replayed: !answer.hasChanged)
     }
 
+    /// Answers `POST /v1/restore/close`.
+    func closeRestore(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {
+        var rule: String?
+        for (name, value) in query {
+            guard name == "rule" else { throw AdminRoutes.unknownParameter(name, possible: "'rule'") }
+            rule = try await control.rule(named: value).name
+        }
+        try await make(.closeRestore(rule: rule))
+        return AdminRoutes.ok(encoding: ["closed": true])
+    }
+
     private func make(_ change: JournalChange) async throws(Problem) {
         let answer: JournalAnswer = await control.changeJournal(change)
         guard answer == .changed else { throw Self.problem(answer, of: "the change") }

@@ -163,6 +163,9 @@ extension KeyList {
                     window.plan, window.fromCredits, window.limit, window.isFinal
                 )
                 row.overage = window.overage
+                if window.start != JournalLine.Figures.rounded(window.shownStart ?? window.start) {
+                    row.exactStart = TimeText.render(exactly: window.start)
+                }
                 return row
             }
         }

@@ -48,11 +48,13 @@ struct ListRequest: Sendable {
     /// Whether it is an export that does not say which periods it wants.
     var lacksPeriod: Bool { query.usage != nil && !names.contains("per") }
 
-    /// Throws if an export may lack windows that were asked for. A key's export without `since` asks for all that are
-    /// kept.
+    /// Throws if an export may lack windows that were asked for, or calls that a restore has lost. A key's export
+    /// without `since` asks for all windows that are kept.
     func checkCompleteness(of page: KeyPage) throws(Problem) {
         let missingUntil: String? = names.contains("since") ? page.missingUntil.map(TimeText.render) : nil
-        guard query.usage != nil, !isPartial, missingUntil != nil || page.isIncomplete else { return }
+        guard query.usage != nil, !isPartial, missingUntil != nil || page.isIncomplete || page.restored != nil else {
+            return
+        }
         var problem = Problem(
             status: .gone, name: "usage-incomplete", title: "The export cannot be complete",
             detail: "the rule has counters without a key's name, which no export has",
@@ -61,6 +63,15 @@ struct ListRequest: Sendable {
             problem.detail = "windows that ended up to \(missingUntil) are no longer kept"
             problem.remedy = "ask since that time, or " + problem.remedy
             problem.members = [("missingUntil", RuleFile.quoted(missingUntil))]
+        }
+        if let restored = page.restored {
+            let backupAt: String = TimeText.render(restored.backupAt)
+            let at: String = TimeText.render(restored.at)
+            problem.detail =
+                "the cluster was restored from a backup of \(backupAt), and lacks the calls from then until \(at). "
+                + "'millrace-archive replay' puts them back, and 'millrace close-restore' gives them up"
+            problem.remedy = "run one of these, or add partial=true to get what is there"
+            problem.members.append(("restored", #"{"backupAt":"\#(backupAt)","at":"\#(at)"}"#))
         }
         if page.isIncomplete { problem.members.append(("incomplete", "true")) }
         throw problem

@@ -52,6 +52,7 @@ enum Route: String, CaseIterable {
     case clockSync = "/v1/clock/sync"
     case clockSkip = "/v1/clock/skip"
     case backup = "/v1/backup"
+    case closeRestore = "/v1/restore/close"
     case purge = "/v1/log/purge"
     case cluster = "/v1/cluster"
     case keys = "/v1/keys"
@@ -81,7 +82,7 @@ enum Route: String, CaseIterable {
         case .rules: [.get, .put, .post]
         case .rule, .key, .queriedKey: [.get, .put, .delete]
         case .member, .slot, .reader: [.put, .delete]
-        case .purge: [.post]
+        case .purge, .closeRestore: [.post]
         case .domain: [.delete]
         case .dryRun: [.post]
         case .ruleKeys: [.get, .put]

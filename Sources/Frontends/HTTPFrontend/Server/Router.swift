@@ -118,6 +118,9 @@ struct Router: Sendable {
         case .journalSettings:
             try caller.need(.admin)
             return try await journal.changeSettings(try await body(AcquireBody.maximumBytes))
+        case .closeRestore:
+            try caller.need(.admin)
+            return try await journal.closeRestore(target.query)
         case .replay:
             try caller.need(.admin)
             return try await journal.replay(

@@ -32,6 +32,14 @@ package enum TimeText {
         return Int64(clamping: Int128(time.timeIntervalSince1970) * Int128(second) + Int128(nanoseconds))
     }
 
+    /// A time in the form of RFC 3339, in UTC, with all its nanoseconds.
+    package static func render(exactly ns: Int64) -> String {
+        render(ns - ns % second).dropLast() + fraction(of: ns) + "Z"
+    }
+
+    /// The point and the nine digits behind a time's seconds.
+    package static func fraction(of ns: Int64) -> String { "." + String(second + max(0, ns) % second).dropFirst() }
+
     /// A time in the form of RFC 3339, in UTC, rounded up to a second.
     package static func render(_ ns: Int64) -> String {
         Date(timeIntervalSince1970: Double(ns / second + (ns % second > 0 ? 1 : 0))).ISO8601Format()

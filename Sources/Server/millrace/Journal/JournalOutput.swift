@@ -22,6 +22,7 @@ struct JournalOutput {
 
     static let heading: String =
         "cursor,number,at,kind,rule,key,id,labels,by,window,tokens,usedAfter,credits,creditsAfter,reason,erased,plan"
+        + ",overage,fromCredits,limit"
 
     /// Reads the answer to `GET /v1/journal`.
     init(_ answer: Data) throws {
@@ -54,6 +55,7 @@ struct JournalOutput {
         cells += figures.map { $0?.description ?? "" }
         cells += [UsageRow.cell(line.reason ?? "", .csv), line.erased == true ? "true" : ""]
         cells.append(UsageRow.cell(line.plan?.wrappedValue ?? "", .csv))
+        cells += [line.overage, line.fromCredits, line.limit].map { $0?.description ?? "" }
         return cells.joined(separator: ",") + "\n"
     }
 

@@ -10,9 +10,10 @@ struct Problem: Decodable {
     var remedy: String?
     /// Set if an export must name one of these periods.
     var periods: [String]?
-    /// Either is set if an export cannot be complete.
+    /// One of these three is set if an export cannot be complete.
     var missingUntil: String?
     var incomplete: Bool?
+    var restored: KeyList.Restored?
     /// Set if a change of rules would lose data.
     var losses: [LossList.Entry]?
 
@@ -36,6 +37,7 @@ struct Problem: Decodable {
             .replacing("this 'Idempotency-Key'", with: "this --id").replacing(#"{"month":1234} or "#, with: "")
         let remedy: String? = self.remedy.map { remedy in
             if let periods { return "add " + (periods + ["all"]).map { "--per " + $0 }.joined(separator: ", or ") }
+            if restored != nil { return "run one of these; --partial prints the rows without those calls" }
             if incomplete == true {
                 return "load the missing keys with 'millrace key load'; --partial prints the others"
             }

@@ -53,7 +53,7 @@ struct RestoreCommand: AsyncParsableCommand {
             guard let time = beginning.time else { return }
             warn(
                 "the backup was made at \(TimeText.render(time)). Calls and changes after that time are in no bill, "
-                    + "even if its row is final")
+                    + "so exports fail until you run 'millrace-archive replay' or 'millrace close-restore'")
         }
     }
 
