@@ -6,6 +6,7 @@ import pytest
 
 from archives import Archive
 from millrace_client import Client, UsageMissing
+from millrace_client._archive.tables import ROW_COLUMNS, checksum
 from mock_nodes import eventually
 from real_nodes import RealNodes
 
@@ -157,6 +158,21 @@ def test_a_trial_that_the_restored_node_ends_again_gives_way_to_the_lost_upgrade
     eventually(lambda: cluster.limiter.key_state("api", "ann").plan is None)
     cluster.archive.replay()
     assert (cluster.rows(), cluster.limiter.key_state("api", "ann").plan) == (rows, "pro")
+
+
+def test_lines_of_release_0_6_0_are_replayed_and_verified_without_their_overage(cluster):
+    cluster.put("api", rule("720h"))
+    cluster.change("ann", plan="pro")
+    cluster.limiter.grant("api", "ann", 100, lasting=True)
+    cluster.use("ann", 500)
+    cluster.nodes.back_up("backup")
+    cluster.use("ann", 900)
+    cluster.archive.copy()
+    blank = dict.fromkeys(ROW_COLUMNS, "NULL::bigint")
+    columns = ", ".join(f"{name} = NULL" for name in blank)
+    cluster.archive.sql(f"UPDATE millrace_journal SET {columns}, checksum = {checksum(**blank)}")
+    cluster.lose_and_repair()
+    assert cluster.figures("ann") == [("pro", 1400, 1000, 300)]
 
 
 def test_a_lost_change_of_the_rule_is_a_difference_until_it_is_applied(cluster):

@@ -10,6 +10,8 @@ struct Timeline {
     var windows: [KeptWindow]
     /// The counter that the key has had, with its bill.
     private let stored: (counter: Counter, bill: Bill)?
+    /// The start of the window that ``arrange(from:to:)`` has made, if the key has lacked it.
+    private var newStart: Int64?
 
     init(_ terms: CounterTerms, per period: Period, of account: Account, at now: Moment) {
         self.terms = terms
@@ -34,7 +36,11 @@ struct Timeline {
     mutating func arrange(from start: Int64, to end: Int64) -> Int {
         precondition(start < end && start <= now.time, "a window would be empty, or open in the future")
         var own = KeptWindow(counter: period.counter, used: 0, billed: terms.billed(unusedUntil: end))
-        if let known = windows.lastIndex(where: { $0.billed.start == start }) { own = windows.remove(at: known) }
+        if let known = windows.lastIndex(where: { $0.billed.start == start }) {
+            own = windows.remove(at: known)
+        } else {
+            newStart = start
+        }
         var earlier: [KeptWindow] = windows.filter { $0.billed.start <= start && $0.used > 0 }
         for i in earlier.indices where earlier[i].billed.start < start {
             earlier[i].billed.end = min(earlier[i].billed.end, start)
@@ -89,7 +95,7 @@ struct Timeline {
         var counter = Counter(start: billed.start, end: billed.end, limit: terms.limit)
         if let stored, stored.bill.current.start == billed.start {
             counter = stored.counter
-        } else if stored?.bill.current.start ?? 0 < billed.start {
+        } else if billed.start == newStart {
             // Calls since the restore have counted in the window before, so nothing of them may come back to this one.
             counter.start = min(now.time, billed.end - 1)
             if isShort { terms.shorten(&counter, toBeginAt: billed.start) }
