@@ -86,6 +86,12 @@ test("a cost that can never pass names its permit", async (t) => {
   assert.deepEqual([refusal.allowed, refusal.rule, refusal.permit], [false, "api", 0]);
 });
 
+test("a refusal names a reached cap", async (t) => {
+  const body = { ...refused.body, refusedBy: "quota", per: "month", capped: true };
+  const node = await mockNode(t, () => ({ status: 429, body }));
+  assert.equal((await new Client(node.address, patient).acquire("api", "ann")).capped, true);
+});
+
 test("a refusal that needs credits has no retry time", async (t) => {
   const body = { ...refused.body, needsCredits: true, retryAfterMs: 0 };
   const node = await mockNode(t, () => ({ status: 429, body: { ...body, permits: [body] } }));

@@ -1,5 +1,6 @@
 """Which nodes a client asks, what it sends, and what it makes of the answers."""
 
+import json
 import logging
 import os
 import pickle
@@ -9,7 +10,7 @@ from decimal import Decimal
 
 import pytest
 
-from millrace_client import Client, ClusterFull, Decision, InvalidCall, Permit, Refused, Unavailable, _backlog
+from millrace_client import Client, ClusterFull, Decision, InvalidCall, Permit, Refused, Unavailable, _backlog, _responses
 from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, RESERVED, SETTLED, UNDECIDED, UNDONE, eventually, problem
 
 
@@ -19,6 +20,13 @@ def test_a_refusal_is_a_false_decision_and_is_not_repeated(connect, mock):
     assert not decision
     assert (decision.retry_after, decision.reset_after, decision.headers) == (2.5, 1.5, {"Retry-After": "3"})
     assert [request.body for request in mock.requests] == [{"rule": "api", "key": "ann", "cost": 1}]
+
+
+def test_a_reached_cap_is_named_to_the_caller_and_to_a_middlewares_visitor(connect, mock):
+    mock.answers = [(429, {**REFUSED[1], "refusedBy": "quota", "per": "month", "capped": True})]
+    decision = connect(mock.addresses).acquire("api", "ann")
+    assert decision.capped
+    assert json.loads(_responses.refusal(decision, "api").body)["capped"] is True
 
 
 def test_a_key_that_needs_credits_has_no_time_to_try_again(connect, mock):

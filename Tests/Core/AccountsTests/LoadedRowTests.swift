@@ -23,6 +23,13 @@ struct LoadedRowTests {
         }
     }
 
+    @Test func theJournalAgreesWithTheFile() {
+        let log = RateLog(shop().journaling())
+        load(1_900, credits: 500, overage: 200, into: log)
+        let rows: [JournalLine.Row] = log.journal().entries.compactMap(\.line.figures?.row)
+        #expect(rows.map(\.fromCredits).reduce(0, +) == 500 && rows.map(\.overage).reduce(0, +) == 200)
+    }
+
     @Test func laterCallsCountOnTop() {
         let log = RateLog(shop())
         load(1_500, credits: 500, overage: 0, into: log)

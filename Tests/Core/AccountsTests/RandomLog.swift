@@ -332,6 +332,7 @@ struct RandomLog: ~Copyable {
             if one(in: 5) { return .change(joined(from: actions + [.erase]), by: .unknown) }
             actions += (0..<4).map { _ in .replay(lostLine()) }
         }
+        if format >= 16, one(in: 12) { return .change(loadedRow(), by: .unknown) }
         let chosen: [KeyRequest.Action] =
             one(in: 3)
             ? [random.pick(alone)] : (0..<random.pick([1, 1, 1, 2, 3, 18])).map { _ in random.pick(actions) }
@@ -340,6 +341,17 @@ struct RandomLog: ~Copyable {
             plan: one(in: 8) ? "pro" : nil)
         if format >= 12, one(in: 5) { request.idempotencyKey = IdempotencyKey("\(random.below(25))") }
         return .change(request, by: .unknown)
+    }
+
+    /// A usage with what has paid for it, as in an export.
+    private mutating func loadedRow() -> KeyRequest {
+        let name = Array(key().utf8)
+        let actions: [KeyRequest.Action] = [
+            .used(random.pick([60, 400]), per: period.plain),
+            .paid(random.pick([0, 35]), by: .credits, per: period.plain),
+            .paid(random.pick([0, 20]), by: .overage, per: period.plain),
+        ]
+        return KeyRequest(rule: "api", items: actions.map { KeyRequest.Item(key: name, action: $0) })
     }
 
     /// Changes of one key under both rules.

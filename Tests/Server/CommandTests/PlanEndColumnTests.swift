@@ -87,6 +87,16 @@ struct PlanEndColumnTests {
         #expect(try rows(afterHours: 36) == [#"{"plan":"free","credits":5}"#, #"{"plan":null}"#])
     }
 
+    @Test func anOwnQuotaHasEndedWithItsPlan() throws {
+        var table = try KeyTable(
+            "key,plan,quota,until,then\na,pro,5/month,1970-01-02,free\nb,pro,5/month,1970-01-02,pro")
+        _ = table.passEnds(by: Date(timeIntervalSince1970: 3 * 86_400))
+        #expect(
+            table.rows.map { KeyTerm.json($0.actions) } == [
+                #"{"plan":"free","quota":null}"#, #"{"plan":"pro","quota":["5/month"]}"#,
+            ])
+    }
+
     @Test func unknownPlansAreFoundBeforeAnythingIsStored() throws {
         let table = try KeyTable("key,until,then\na,1970-01-02,free\nb,1970-01-02T06:00:00Z,gold")
         let plans: [PlanList.Entry] = [.init(name: "free", periods: ["month"])]

@@ -49,7 +49,7 @@ struct KeyTable {
         }
 
         /// The row once its end has passed: it stores the plan that follows. The new window of that end is over or
-        /// open by now, so none begins.
+        /// open by now, so none begins. Its own quota has ended with its plan.
         var afterItsEnd: Row {
             var (next, others): (String?, [KeyRequest.Action]) = (nil, [])
             for action in actions {
@@ -58,6 +58,9 @@ struct KeyTable {
                 case .plan, .thenNewWindow, .thenSameWindow: continue
                 default: others.append(action)
                 }
+            }
+            for i in others.indices where next == nil || next != plan {
+                if case .quotas = others[i] { others[i] = .quotas([]) }
             }
             return Row(
                 key: key, actions: [.plan(next)] + others, line: line, windows: windows, earlierSteps: earlierSteps)
