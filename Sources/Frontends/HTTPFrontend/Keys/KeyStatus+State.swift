@@ -164,7 +164,7 @@ extension KeyList {
                 )
                 row.overage = window.overage
                 if window.start != JournalLine.Figures.rounded(window.shownStart ?? window.start) {
-                    row.exactStart = TimeText.render(exactly: window.start)
+                    row.exactStart = TimeText.renderExactly(window.start)
                 }
                 return row
             }

@@ -33,7 +33,7 @@ package enum TimeText {
     }
 
     /// A time in the form of RFC 3339, in UTC, with all its nanoseconds.
-    package static func render(exactly ns: Int64) -> String {
+    package static func renderExactly(_ ns: Int64) -> String {
         render(ns - ns % second).dropLast() + fraction(of: ns) + "Z"
     }
 
