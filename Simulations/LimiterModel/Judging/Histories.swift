@@ -4,7 +4,7 @@ package struct Histories {
     /// One of several calls at the same time.
     package struct Concurrent {
         /// Why a call has got no verdict.
-        package enum Silence {
+        package enum Silence: Sendable {
             /// Its node has died, so an attempt that has counted stays.
             case death
             /// Its node has answered 503, and withdraws it.

@@ -25,7 +25,7 @@ extension Judge {
         return judges
     }
 
-    /// The judges for what a call without an answer may have done: nothing, only a move, or all.
+    /// The judges for what a call without an answer may have done: nothing, only a move, or all, and perhaps its end.
     private func afterUnanswered(_ raced: Histories.Concurrent, as number: Int) -> [Judge] {
         let call: Model.Call = raced.call
         var moved: Judge = self
@@ -45,6 +45,13 @@ extension Judge {
                 }
                 var judges: [Judge] = done.afterLateCount(since: moved.model)
                 if case .reserve(let id, _, _, _) = call { judges[0].lateCancels.insert(id) }
+                // A node gives up the turn of a call that it does not answer. The call's plan has set the rate by then.
+                if case .acquire(let permits, _) = call, raced.silence != .death, let dueIn = applied.answer.dueIn,
+                    dueIn > 0
+                {
+                    done.gaveUpTurn(of: permits[0], asked: done.model.now, dueIn: dueIn, at: done.model.now)
+                    judges.append(done)
+                }
                 return judges
             }
     }
