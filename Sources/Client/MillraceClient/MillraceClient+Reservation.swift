@@ -63,6 +63,8 @@ extension MillraceClient {
                 renewal = nil
             }
             state = Mutex(State(phase: isOpen ? .open : .ended))
+            // An earlier run of its job may have made it, so it may expire before its first planned renewal.
+            if renewal != nil, decision.isReplayed { client.driver.submit(inBackground: Call(renewing: id)) }
             if onExpiry == .progress, !client.streams.add(self) { stop() }
         }
 

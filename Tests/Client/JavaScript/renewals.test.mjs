@@ -36,6 +36,13 @@ test("one with ttlMs is not renewed, and neither is the repeat of one that has e
   assert.deepEqual(times, []);
 });
 
+test("one that an earlier run has made is renewed at once", async (t) => {
+  const { client, times, answers } = await setUp(t);
+  answers.reserve = { ...usual, headers: { "Idempotent-Replayed": "true" } };
+  await client.withReservation("llm", "ann", 9, () => sleep(15_000), { idempotencyKey: "job" });
+  assert.deepEqual(times, [0, 10]);
+});
+
 const gone = problem(404, "no-open-reservation");
 const ends = {
   commit: ({ kept }) => kept[0].commit(1),

@@ -79,9 +79,13 @@ import Testing
                     try await client.keyState("api", key: key).limits.last?.used
                 }
                 var renewed: MillraceClient.Reservation? = try await reserve("renewed", .renewed(first: .seconds(4)))
+                let first = try await client.reserve("api", key: "job", cost: 9, for: .seconds(4), idempotencyKey: "j")
+                let rerun = try await client.reserve("api", key: "job", cost: 9, idempotencyKey: "j")
                 let named: MillraceClient.Reservation? = try await reserve("named", .named(.seconds(5)))
                 #expect(try await eventually { try await used("named") == 0 })
                 #expect(try await used("renewed") == 800 && renewed?.isOpen == true && named != nil)
+                #expect(try await used("job") == 9 && first.reservation != nil)
+                try rerun.reservation?.cancel()
                 renewed = nil
                 #expect(try await eventually { try await used("renewed") == 0 })
 

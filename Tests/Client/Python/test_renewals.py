@@ -84,6 +84,13 @@ def test_a_repeat_of_one_that_has_ended_is_not_renewed(connect, mock):
     assert (reservation.ended, mock.paths) == ("committed", ["/v1/reserve"])
 
 
+def test_one_that_an_earlier_run_has_made_is_renewed_at_once(connect, mock, monkeypatch):
+    monkeypatch.setattr(_renewer, "RENEWAL_SECONDS", 600)
+    mock.answers = [(*RESERVED, {"Idempotent-Replayed": "true"}), RENEWED]
+    reservation = connect(mock.addresses).reserve("llm", "ann", 9, idempotency_key="job")
+    eventually(lambda: renewals(mock, reservation.id) == 1)
+
+
 @pytest.mark.parametrize("failure", [UNDECIDED, problem(401, "unauthorized")])
 def test_they_go_on_after_failures(connect, mock, answers, monkeypatch, failure):
     monkeypatch.setattr(_renewer, "ATTEMPTS_SECONDS", 0.3)

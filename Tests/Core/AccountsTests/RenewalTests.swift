@@ -68,6 +68,16 @@ struct RenewalTests {
         #expect(log.undo() == .undone && log.bill == ["- 12 0 0"])
     }
 
+    @Test(arguments: [15, 16]) func itIsProposedOnlyOnceAllNodesCanReadIt(format: Int) {
+        log.use(format: format)
+        var batcher = AccountBatcher(process: Ledger.process)
+        let context = AccountBatcher.Context(room: ampleRoom, drift: .standard, isCurrent: true)
+        let outcome: AccountOutcome? = batcher.submit(
+            .renew(reservation: 1), for: .nobody, table: log.ledger.table, context: context, now: ClockTime(ns: 0))
+        #expect(outcome == (format == 15 ? .answer(AccountAnswer(.undecided(.notUpgraded))) : nil))
+        #expect(batcher.pendingRecords == (format == 15 ? 0 : 1))
+    }
+
     /// A replica from a snapshot knows only the new deadline, and must come to the same order.
     @Test func reservationsExpireInTheOrderOfTheirLastDeadlines() {
         var table = ReservationTable<Reserved>()

@@ -24,6 +24,8 @@ export class Renewals {
   /** @param {Booking} booking */
   add(booking) {
     this.#open.set(booking, performance.now());
+    // An earlier run of its job may have made it, so it may expire before the next round.
+    if (booking.decision.replayed) this.#renew(booking);
     if (!this.#isRunning) this.#plan(INTERVAL_MS);
   }
 

@@ -29,10 +29,10 @@ from ._exchange import Call
 from ._journal import JournalPage, journal_page_of
 from ._kinds import Kinds, Subject
 from ._lists import notice_pages, pages
-from ._renewer import DEFAULT_TTL, Renewer
+from ._renewer import DEFAULT_TTL, Renewer, renew_at_once
 from ._reservation import Hold
 from ._slot import Lease
-from ._steps import Steps
+from ._steps import Spawn, Steps
 from ._undo import Invocation, Means
 
 ACQUIRE = target("acquire")
@@ -480,6 +480,8 @@ class Calls:
         invocation = Invocation(self._means, _with_key(call, given_id))
         answer = yield from invocation.ask(timeout)
         booking = Booking(self._cluster, invocation, body, answer, is_shared=given_id is not None)
+        if renewer and given_id is not None and booking.decision.replayed and not booking.ended:
+            yield Spawn(renew_at_once(booking))
         return Hold(booking, self._means.backlog, renewer, self._cluster.timeout, is_stream=on_expiry == "progress")
 
 

@@ -33,6 +33,12 @@ class Renewable(Protocol):
     def renew(self, timeout: float) -> Steps[object]: ...
 
 
+def renew_at_once(booking: Renewable) -> Steps[None]:
+    """For a reservation that an earlier run of its job has made. It may expire before the next round."""
+    with suppress(Unavailable, InvalidCall):
+        yield from booking.renew(ATTEMPTS_SECONDS)
+
+
 class Renewer:
     """Each client has one. A forked process renews only the reservations that it has made itself."""
 
