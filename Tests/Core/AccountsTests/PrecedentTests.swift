@@ -119,7 +119,7 @@ struct PrecedentTests {
         ])
     }
 
-    @Test(arguments: [15, 16]) func theyAgreeWithTheJudgeUnderAnyRule(format: Int) throws {
+    @Test(.slow, arguments: [15, 16]) func theyAgreeWithTheJudgeUnderAnyRule(format: Int) throws {
         var followed: (all: Int, withCredits: Int, withOverage: Int) = (0, 0, 0)
         for seed in FuzzRun("precedents of any rule", usually: 12) {
             var random = SplitMix64(seed: UInt64(seed))
