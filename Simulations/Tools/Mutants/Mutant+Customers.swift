@@ -10,7 +10,8 @@ extension Mutant {
             "model.silent-key-loses-its-windows",
             "The counter of a silent key goes after one more window, whatever its rule keeps.",
             .remove(
-                "counter.keptUntil = max(counter.keptUntil, UInt32(keeping: counter.end, for: span))", in: keptWindows)),
+                "counter.keptUntil = max(counter.keptUntil, UInt32(keeping: counter.end, for: span))",
+                in: "Sources/Core/Judge/Windows/CounterTerms.swift")),
         Mutant(
             "model.new-window-drops-a-row",
             "A new window pushes the one before the last out of the export.",

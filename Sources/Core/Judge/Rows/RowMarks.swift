@@ -4,8 +4,8 @@ import MillraceLimiterCore
 /// What a row had at the moments when the order of its payers was broken (docs/internals/log.md, "Rows").
 ///
 /// Usually the quota pays first, then credits, and the rest is overage. So tokens that come back can take the overage
-/// first, and then the credits. That is wrong for a call that came after a higher limit, or that has paid credits on top
-/// of overage: it must leave alone what was there before it. The row notes those moments, so that calls need not.
+/// first, and then the credits. That is wrong for a call that came after a higher limit, or that has paid credits on
+/// top of overage: it must leave alone what was there before it. The row notes those moments, so that calls need not.
 struct RowMarks: Equatable, Sendable {
     /// The part of a row that its quota has not paid for, or has only forgiven.
     struct Level: Equatable, Sendable {
