@@ -1,3 +1,4 @@
+package import MillraceDescriptors
 package import MillraceLimiterCore
 
 /// Finds rules that would not do what they say: settings without effect on slots, and meters that are none.
@@ -5,7 +6,9 @@ package import MillraceLimiterCore
 /// This is checked when rules are submitted. Rules that are already in a log or a snapshot still load.
 package enum IneffectiveRules {
     /// Why these changes of the `current` rules, which are sorted by name, are refused; nil if they are not.
-    package static func refusal(of changes: [RuleChange], to current: [VersionedRule]) -> String? {
+    package static func refusal(of changes: [RuleChange], to current: [VersionedRule], domains: [Domain] = [])
+        -> String?
+    {
         // A deleted rule is there as nil.
         var touched: [String: Rule?] = [:]
         var changed: Set<String> = []
@@ -20,6 +23,7 @@ package enum IneffectiveRules {
         // A domain's own rules come in another kind of change, and may be edited afterwards.
         for case let rule? in changed.sorted().map(next(named:)) where rule.isGuardByName {
             if current.place(ofRule: rule.name).map({ current[$0].rule.isGuardByName }) == true { continue }
+            if domains.contains(where: { $0.ruleNames.contains(rule.name) }) { continue }
             return "rule '\(rule.name)': names that begin with '\(AccountPolicy.prefixOfDomains)' are for Envoy's "
                 + "domains, whose quotas are no meters: choose another name, or add 'lend: true' if it bills nobody"
         }

@@ -39,6 +39,7 @@ rules:
   - {name: delayed, rate: 1/6s, onLimit: {delay: 30s}}
   - {name: job, concurrency: 1, lease: 6s}
 """
+NO_RULES = "rules: []"
 
 
 class RealNodes:
@@ -55,6 +56,7 @@ class RealNodes:
         self._relays = [Relay(ports[count + i], port, self.are_linked) for i, port in enumerate(self._listeners)]
         self.processes = {}
         self._folder, self._tls = folder, tls
+        self._ready_paths = ["/readyz"] if rules == NO_RULES else ["/readyz", "/v1/rules/api"]
         (folder / "rules.yaml").write_text(rules)
         members = ",".join(f"{i + 1}={peer}" for i, peer in enumerate(self.peers))
         self._flags = ["--cluster", members, "--rules", "rules.yaml", "--key-memory", key_memory, *flags]
@@ -120,11 +122,10 @@ class RealNodes:
         def is_ready(node):
             assert self.processes[node].poll() is None, (self._folder / f"node-{node}.log").read_text()
             try:
-                return all(self.ask(node, "GET", path, None, headers)[0] == 200 for path in paths)
+                return all(self.ask(node, "GET", path, None, headers)[0] == 200 for path in self._ready_paths)
             except OSError:
                 return False
 
-        paths = ["/readyz", "/v1/rules/api"]
         eventually(lambda: all(map(is_ready, self.processes)), within=120)
 
     def export(self, rule):

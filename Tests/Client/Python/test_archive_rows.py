@@ -8,7 +8,7 @@ from archives import Archive
 from millrace_client import Client, UsageMissing
 from millrace_client._archive.tables import ROW_COLUMNS, checksum
 from mock_nodes import eventually
-from real_nodes import RealNodes
+from real_nodes import NO_RULES, RealNodes
 
 pytestmark = pytest.mark.system
 
@@ -60,7 +60,7 @@ class Cluster:
 @pytest.fixture
 def cluster(tmp_path, database):
     with (
-        RealNodes(tmp_path, 1, rules="rules: []") as nodes,
+        RealNodes(tmp_path, 1, rules=NO_RULES) as nodes,
         Client(nodes.addresses, timeout=90, exactly_once=True) as limiter,
     ):
         nodes.wait_until_ready()

@@ -125,6 +125,7 @@ struct PrecedentTests {
             var random = SplitMix64(seed: UInt64(seed))
             let log = RateLog(try PrecedentTests.randomRule(&random), format: format)
             var calls: [Invoked] = []
+            log.edit(seed % 2 == 0 ? .credit(300) : .plan("pro"), key: "a")
             for number in 0..<200 {
                 let key: String = random.pick(["a", "a", "b", "10.0.0.1", "address:1"])
                 switch random.below(50) {

@@ -8,12 +8,10 @@ import Testing
 
 /// Terms and usage in tables.
 struct KeyTermTests {
-    @Test func anOwnQuotaCannotEnd() throws {
+    @Test(arguments: ["key,quota,until\na,5/month,2d", "key,plan,quota,until\na,pro,5/month,2d"])
+    func anOwnQuotaCanHaveAnEnd(text: String) throws {
         let plans: [PlanList.Entry] = [.init(name: "pro", periods: ["month"])]
-        for (text, isRefused): (String, Bool) in [
-            ("key,quota,until\na,5/month,2d", true), ("key,quota,until\na,,2d", false),
-            ("key,quota,until\na,5/month,", false), ("key,plan,quota,until\na,pro,5/month,2d", false),
-        ] { #expect(try (KeyTerm.fault(of: KeyTable(text).rows[0].actions, under: plans) != nil) == isRefused) }
+        #expect(try KeyTerm.fault(of: KeyTable(text).rows[0].actions, under: plans) == nil)
     }
 
     @Test func theDaysOfAnExportAreLoadedIfTheRuleCountsThem() {

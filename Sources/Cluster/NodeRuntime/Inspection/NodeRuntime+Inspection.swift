@@ -92,7 +92,7 @@ extension NodeRuntime {
     /// Why these changes must not reach the log; nil if they may.
     func refusal(ofProposing changes: [RuleChange]) -> String? {
         replica.state.refusal(ofSize: changes)
-            ?? IneffectiveRules.refusal(of: changes, to: replica.state.rules)
+            ?? IneffectiveRules.refusal(of: changes, to: replica.state.rules, domains: replica.state.domains)
     }
 
     /// Begins to look for what these changes would take from keys. Throws if the cluster would refuse them anyway.
