@@ -134,7 +134,7 @@ extension SystemTests {
                     try desk.run("key list api --above 150%").hasSuffix("150 of 100 used per 30d; 50 overage; cap 70\n")
                 )
                 #expect(try desk.run("usage api").hasSuffix(",150,0,100,false,50\n"))
-                #expect(try desk.run("journal").hasSuffix(",pro\n"))
+                #expect(try desk.run("journal").hasSuffix(",pro,50,0,100\n"))
                 try desk.run("key set api ann --cap=-1", code: 64)
                 #expect(try desk.read("key set api ann --cap none", as: KeyStatus.self).remaining == 450)
                 let history: String = try desk.run("key history api ann")

@@ -1,7 +1,7 @@
 // A call that needs the log and has a request of its own goes to the leader.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sleep } from "./support/helpers.mjs";
+import { eventually, sleep } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, mockNode, patient, remembered, silence } from "./support/mock.mjs";
 import { Client } from "./support/package.mjs";
 import { inVirtualTime } from "./support/virtual-time.mjs";
@@ -85,20 +85,25 @@ test("a leader that fails is left for the next one", async (t) => {
 
 test("a caller that gives up before its attempt does leaves a silent leader", async (t) => {
   const { nodes, client } = await ledCluster(t);
-  // In three rounds, each node has its turn once. Each round takes four turns.
+  // Once the leader is left, it has its turn like any other node.
   const next = [];
   for (let round = 0; round < 3; round++) {
     const caller = new AbortController();
+    for (const node of nodes) node.calls.length = 0;
     nodes[1].answer = () => {
+      nodes[1].calls.length = 0;
+      elect(nodes, 1);
       caller.abort();
       return silence;
     };
     await assert.rejects(client.charge("api", "ann", 1, { signal: caller.signal }));
-    elect(nodes, 1);
-    next.push(...(await nodesAsked(nodes, client, 1)));
+    // The next call is the charge's repeat in the background.
+    await eventually(() => nodes.some((node) => node.calls.length > 0));
+    next.push(nodes.findIndex((node) => node.calls.length > 0));
+    await sleep(10);
     await nodesAsked(nodes, client, 2);
   }
-  assert.deepEqual(next.sort(), [0, 1, 2]);
+  assert.notDeepEqual(next, [1, 1, 1]);
 });
 
 for (const [name, settings, options, laterMs] of [

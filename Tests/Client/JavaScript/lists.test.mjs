@@ -7,7 +7,7 @@ import { Client, NoticesMissed, Unavailable } from "./support/package.mjs";
 const [january, february] = ["2027-01-01T00:00:00Z", "2027-02-01T00:00:00Z"];
 const usage = (key, next, missingUntil) => ({ body: { usage: [{ key }], next, missingUntil } });
 const notices = (cursors, next, missed) => ({
-  body: { notices: cursors.map((cursor) => ({ key: "a\\x5cb", cursor })), next, missed },
+  body: { notices: cursors.map((cursor) => ({ key: "a\\x5cb", percent: 80, cursor })), next, missed },
 });
 
 /** A client, and what it has asked a node that gives these answers. */
@@ -46,7 +46,9 @@ test("a reader fixes its place before it waits, and keeps it when a node fails",
   const pages = [notices([], "7"), hangUp, busy, notices(["8", "9"], "12"), notices([], "15"), notices(["16"], "16")];
   const { client, queries } = await setUp(t, ...pages);
   const reader = client.notices({ rule: "api", after: "now" });
-  for (const cursor of ["8", "9", "16"]) assert.deepEqual((await reader.next()).value, { key: "a\\b", cursor });
+  for (const cursor of ["8", "9", "16"]) {
+    assert.deepEqual((await reader.next()).value, { key: "a\\b", percent: 80, cursor });
+  }
   assert.deepEqual(
     queries().map(({ rule, after, waitMs }) => `${rule} ${after} ${waitMs > 0}`),
     ["api now false", "api 7 true", "api 7 true", "api 7 true", "api 12 true", "api 15 true"],

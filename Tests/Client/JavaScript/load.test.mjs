@@ -16,7 +16,7 @@ async function holdingNode(t) {
   return Object.assign(node, { release });
 }
 
-test("1,024 calls are in flight, the next is never sent, and one that may wait needs no place", async (t) => {
+test("1,024 calls are in flight, the next is not sent then, and one that may wait needs no place", async (t) => {
   const node = await holdingNode(t);
   const client = new Client(node.address, patient);
   const held = Array.from({ length: 1_023 }, () => client.acquire("api", "held"));
@@ -26,12 +26,14 @@ test("1,024 calls are in flight, the next is never sent, and one that may wait n
   const error = await client.charge("api", "late", 1, { timeoutMs: 50 }).catch((error) => error);
   assert.ok(error instanceof Overloaded && error instanceof Unavailable && error.idempotencyKey);
   await client.acquire("api", "waits", { waitMs: 1 });
-  node.release();
-  await Promise.all(held);
   assert.deepEqual(
     keysOf(node).filter((key) => key !== "held"),
     ["fits", "waits"],
   );
+  node.release();
+  await Promise.all(held);
+  // The charge goes on in the background.
+  await eventually(() => keysOf(node).includes("late"));
 });
 
 test("64 calls with requests of their own are in flight, beside those that are joined", async (t) => {

@@ -133,8 +133,7 @@ def test_credits_that_come_back_after_the_usage_was_set_are_no_difference(databa
         archive.copy()
         assert archive.select("tokens, credits", "kind = 'commit'") == [(0, 180)]
         assert archive.verify() == "checked 5 lines and 1 row of the export: no difference\n"
-        archive.sql("UPDATE millrace_journal SET credits = 0 WHERE kind = 'commit'")
-        archive.sql("UPDATE millrace_journal SET credits = -190 WHERE kind = 'reserve'")
+        archive.sql("UPDATE millrace_journal SET from_credits = 140 WHERE kind = 'commit'")
         assert "the export has 0 from credits, and the lines have 140" in archive.verify(code=1)
 
 

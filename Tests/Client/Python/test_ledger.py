@@ -185,7 +185,9 @@ def test_lines_name_their_plan(limiter, key):
     for plan in (None, "pro"):
         limiter.acquire("noted", key, plan=plan)
     page = limiter.journal(after=start, wait=60)
-    assert [(line.plan, line.used_after) for line in page.lines] == [(None, 1), ("pro", 2)]
+    lines = [(line.kind, line.plan, line.used_after) for line in page.lines]
+    # The second one says when the first plan's row has ended.
+    assert lines == [("call", None, 1), ("limit", None, 1), ("call", "pro", 2)]
 
 
 def test_a_plan_can_end_into_a_new_window(limiter, key):

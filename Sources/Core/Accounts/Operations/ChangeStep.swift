@@ -115,6 +115,7 @@ struct ChangeStep {
             account.holds = books.holds.held(in: account)
             (cause.note, cause.counted) = (line.note, min(line.window, books.now.time))
             cause.plan = account.plan(of: line, under: policy, at: books.now.time)
+            cause.granted = line.details?.granted ?? 0
         case .grant(let tokens) where !books.now.semantics.lacksAudit:
             cause.kind = .grant
             cause.granted = tokens

@@ -63,7 +63,8 @@ class Columns:
                 is_of_rule = follows_rule and _explains(shown, row)
                 yield Difference(_text(f"an overage of {shown.overage}{under}", row.overage), is_of_rule)
             shown_end, end = (-(-time // NANOSECONDS) for time in (shown.end_ns or 0, row.end_ns))
-            if abs(shown_end - end) > export.slack:
+            # The window's last plan needs a second too, even if it has no usage, and so no row.
+            if abs(shown_end - end) > export.slack + row.is_left:
                 is_of_rule = follows_rule and bool(plan) and plan not in export.plans
                 yield Difference(_text(f"the end {utc(shown_end)}{under}", utc(end)), is_of_rule)
 
