@@ -10,7 +10,17 @@ from decimal import Decimal
 
 import pytest
 
-from millrace_client import Client, ClusterFull, Decision, InvalidCall, Permit, Refused, Unavailable, _backlog, _responses
+from millrace_client import (
+    Client,
+    ClusterFull,
+    Decision,
+    InvalidCall,
+    Permit,
+    Refused,
+    Unavailable,
+    _backlog,
+    _responses,
+)
 from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, RESERVED, SETTLED, UNDECIDED, UNDONE, eventually, problem
 
 

@@ -58,7 +58,7 @@ struct CommandCodingTests {
 
     @Test("The error for a newer format or kind says to upgrade; for an older format it says what to do instead")
     func unknown() {
-        #expect(failure([16, 1]) == "log entries of format 16 are not known to this version of Millrace: upgrade it")
+        #expect(failure([17, 1]) == "log entries of format 17 are not known to this version of Millrace: upgrade it")
         #expect(
             failure([2, 1])
                 == "log entries of format 2 were written by an earlier version of Millrace, and this one reads format 16: run "

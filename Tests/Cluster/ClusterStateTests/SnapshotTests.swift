@@ -80,8 +80,8 @@ struct SnapshotTests {
         }
         #expect(throws: DecodingFailure.self) { try unreadable(bytes + [0]) }
         #expect(
-            throws: DecodingFailure("snapshots of format 18 are not known to this version of Millrace: upgrade it")
-        ) { try unreadable([18] + bytes.dropFirst()) }
+            throws: DecodingFailure("snapshots of format 19 are not known to this version of Millrace: upgrade it")
+        ) { try unreadable([19] + bytes.dropFirst()) }
     }
 
     @Test("Mutated snapshots cause an error at worst")

@@ -12,8 +12,10 @@ import Testing
 struct FormatSwitchTests {
     private let voters = (1...3).map { Member(id: NodeID($0)) }
 
-    @Test(arguments: [[2, 3], [2]] as [[UInt32]]) func aMajorityIsEnough(followers: [UInt32]) throws {
-        #expect(try format(of: Membership(voters: voters), followers) == .rows)
+    /// The newest format must wait for all nodes.
+    @Test(arguments: [([2, 3], .newest), ([2], .oldestServed)] as [([UInt32], Format)])
+    func aMajorityIsEnough(followers: [UInt32], reached: Format) throws {
+        #expect(try format(of: Membership(voters: voters), followers) == reached)
     }
 
     @Test func aChangeOfMembersThatWasUnderWayIsNoObstacle() throws {

@@ -26,6 +26,7 @@ struct RowReplayTests {
 
     /// Sends what the archive would: the key's terms, and then each line with the last dates and limit of its row.
     private func repair(_ restored: RateLog, from whole: RateLog, after backup: JournalPage.Cursor?) {
+        whole.apply([.readClock])
         restored.wait(until: whole.ledger.table.clock.time + second)
         let lines: [JournalLine] = whole.journal(after: backup).entries.map(\.line)
         if lines.contains(where: { $0.terms != nil }), let state = whole.state {

@@ -126,7 +126,8 @@ final class Shop {
         #expect(page["missed"] as? Bool != true)
         for notice in try #require(page["notices"] as? [[String: Any]]) {
             let (key, end) = (try #require(notice["key"] as? String), try #require(notice["end"] as? String))
-            let subject: Any = notice["refused"] != nil ? "refused" : notice["percent"] ?? "no percentage"
+            let refusal: String? = notice["refused"].map { _ in notice["cap"].map { "cap \($0)" } ?? "refused" }
+            let subject: Any = refusal ?? notice["percent"] ?? "no percentage"
             mails[key, default: []].append("\(Shop.day(of: end)) \(subject)")
         }
         cursor = try #require(page["next"] as? String)

@@ -35,6 +35,8 @@ struct ShopCustomer {
     private var periods: [[Invoice]]
     private var stream: Stream?
     private var mailedPercents: Set<Int> = []
+    /// The highest cap that it has had a mail for, by the end of the period.
+    private var mailedCaps: [String: Int] = [:]
 
     init(_ name: String, plan: String, appetite: Int) {
         (self.name, self.appetite, periods) = (name, appetite, [[Invoice(end: "02-01", plan: plan)]])
@@ -87,11 +89,17 @@ struct ShopCustomer {
         noteMails()
     }
 
-    /// The first refusal that no open stream has caused takes the place of the mail for 100 %.
+    /// The first refusal that no open stream has caused takes the place of the mail for 100 %. Under a plan with
+    /// overage, it also has a mail for the cap.
     mutating func refuse(_ cost: Int, on day: String) {
         var idle: ShopCustomer = self
         idle.closeStream(using: 0, on: day)
-        if !idle.mayUse(cost), mailedPercents.insert(100).inserted { mails.append("\(open.end) refused") }
+        guard !idle.mayUse(cost) else { return }
+        if mailedPercents.insert(100).inserted { mails.append("\(open.end) refused") }
+        guard let most = Self.overages[open.plan].map({ min($0, cap ?? .max) }), most > mailedCaps[open.end] ?? -1
+        else { return }
+        mailedCaps[open.end] = most
+        mails.append("\(open.end) cap \(most)")
     }
 
     /// The period goes on, and the plan gets its own invoice in it.

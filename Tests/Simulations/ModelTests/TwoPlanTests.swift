@@ -46,7 +46,7 @@ struct TwoPlanTests {
         let run = ModelRun(
             hasRate
                 ? Model.Rule("r", rate: daily(10), plans: ["d": .init(rate: daily(100))])
-                : Model.Rule("r", quotas: monthly(10), plans: ["d": .init(quotas: quota(100, in: day))]))
+                : Model.Rule("r", quotas: monthly(10), plans: ["d": .init(quotas: monthly(100))]))
         func remaining(_ first: Int, _ second: Int) -> [Int?] {
             let permits = [Model.Permit("r", "k", cost: first), Model.Permit("r", "k", cost: second, plan: "d")]
             return run.call(.acquire(permits), at: node).remaining
@@ -107,18 +107,18 @@ struct TwoPlanTests {
     @Test func aRefusalCountsUnderThePlanThatIsOver() {
         let strict = Model.Plan(quotas: [Model.Quota(10, per: .duration(day), countsRefused: true)])
         let run = ModelRun(Model.Rule("r", quotas: monthly(100), plans: ["s": strict]))
-        run.take(8)
+        run.take(8, plan: "s")
         run.call(.acquire([Model.Permit("r", "k", cost: 3, plan: "s"), Model.Permit("r", "k", cost: 25)]))
         #expect(run.look()?.quotas.first?.used == 11 && run.disagreement == nil)
     }
 
-    /// The first permit takes three credits, and three of the day's tokens as well.
+    /// The first permit takes three of the four credits, and the second one needs two.
     @Test func creditsThatPayInAnotherPeriodAreGone() {
         let run = ModelRun(
             Model.Rule("r", quotas: quota(0, in: 30 * day), plans: ["d": .init(quotas: quota(10, in: day))]))
         run.call(.acquire([Model.Permit("r", "k", cost: 2, plan: "d")]))
         run.change(.credit(4))
-        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 3), Model.Permit("r", "k", cost: 7, plan: "d")]))
+        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 3), Model.Permit("r", "k", cost: 10, plan: "d")]))
         #expect(answer.retryAfter > hour && run.disagreement == nil)
     }
 
@@ -176,7 +176,7 @@ struct TwoPlanTests {
         let plans = ["a": Model.Plan(quotas: quota(10, in: day))]
         let run = ModelRun(Model.Rule("r", quotas: monthly(1), plans: plans, blockFor: hour))
         run.change(.credit(7))
-        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 5), Model.Permit("r", "k", cost: 10, plan: "a")]))
+        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 5), Model.Permit("r", "k", cost: 14, plan: "a")]))
         #expect(answer.blocked == [true, true] && run.disagreement == nil)
     }
 
