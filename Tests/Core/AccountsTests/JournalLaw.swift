@@ -51,6 +51,7 @@ struct JournalLaw {
         let start: Int64 = figures.row?.start ?? figures.window
         let before: Int64? = used[key, default: [:]].updateValue(figures.usedAfter, forKey: start)
         if before == nil, figures.tokens == figures.usedAfter { payers[key, default: [:]][start] = [:] }
+        if figures.row == nil { payers[key]?[start] = nil }
         if var row = figures.row, let plan = figures.plan, let known = payers[key]?[start] {
             row.overage += known[plan]?.overage ?? 0
             row.fromCredits += known[plan]?.fromCredits ?? 0

@@ -105,7 +105,7 @@ struct JournalTests {
     }
 
     @Test(arguments: [15, 16]) func breaksSayWhereSumsAreNotPromised(format: Int) {
-        log.ledger.use(format: format)
+        log.use(format: format)
         log.follow([rule(quota(100), quota(9, .calendar(.day))).journaling(.calendar(.day))])
         log.wait(second / 10)
         for _ in 0..<2 {

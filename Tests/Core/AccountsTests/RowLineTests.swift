@@ -68,6 +68,7 @@ struct RowLineTests {
         log.edit(.plan("pro"), .until(.at(date(15, 1)), then: nil))
         log.take(800)
         log.wait(until: date(16, 1))
+        log.apply([.readClock])
         #expect(lines.suffix(2).map(\.kind) == [.window, .window])
         #expect(rows.suffix(2).map { [$0.start, $0.end] } == [[newYear, date(15, 1)], [date(15, 1), date(1, 2)]])
         let end: JournalLine? = log.journal().entries.map(\.line).first { $0.kind == .planEnd }
@@ -76,7 +77,7 @@ struct RowLineTests {
 
     @Test(arguments: [15, 16])
     func threeWindowsInOneSecondHaveTheStartsOfTheExport(format: Int) {
-        log.ledger.use(format: format)
+        log.use(format: format)
         log.wait(second / 10)
         for _ in 0..<3 {
             log.take(1)

@@ -124,7 +124,7 @@ struct RowReplayTests {
     }
 
     @Test func theFormatBeforeRefusesSuchALine() {
-        restored.ledger.use(format: 15)
+        restored.use(format: 15)
         var line = LostLine(window: newYear)
         line.details = JournalLine.Row(start: newYear, end: date(1, 2), limit: 100)
         #expect(restored.edit(.replay(line)).isRefused)

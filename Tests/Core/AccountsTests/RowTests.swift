@@ -34,7 +34,7 @@ struct RowTests {
     @Test func plansThatAlternateHaveOneRowEach() {
         for _ in 0..<5 { for plan in ["pro", "max"] { log.take(3, plan: plan) } }
         #expect(log.bill == ["pro 15 0 0", "max 15 0 0"])
-        let plans: [String?] = log.journal().entries.compactMap(\.line.figures).map(\.plan)
+        let plans: [String?] = log.journal().entries.filter { $0.line.kind == .call }.map(\.line.figures!.plan)
         #expect(plans == Array(repeating: ["pro", "max"], count: 5).flatMap(\.self))
     }
 

@@ -28,7 +28,7 @@ package struct Returns {
 
     /// Tokens that come back.
     private struct Tokens {
-        let count: Int64
+        var count: Int64
         /// When they were counted, and the ``PlanID/number`` of the plan that has counted them.
         let time: Int64
         let plan: UInt32
@@ -292,8 +292,11 @@ package struct Returns {
             let period = terms?.period?.counter ?? account.period(ofCounter: id)
         {
             let before = KeptWindow(counter: period, used: used, billed: billed)
+            // A replay can leave a reservation without its row, which then cannot protect its tokens.
+            var unheld: Tokens = returned
+            if !now.semantics.ignoresMarks { unheld.count = used - rest }
             let after: KeptWindow = takeOff(
-                returned, paid: credits.paid, from: before, since: isLatest ? counter.start : billed.start, &account)
+                unheld, paid: credits.paid, from: before, since: isLatest ? counter.start : billed.start, &account)
             (rest, freed) = (after.used, billed.fromCredits - after.billed.fromCredits)
         }
         assert(rest <= used, "tokens that come back have raised a usage from \(used) to \(rest)")
