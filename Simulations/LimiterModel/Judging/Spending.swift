@@ -19,7 +19,9 @@ struct Spending {
         var tokens: Int
         /// The same before any refund.
         var unrefunded: Int
-        /// As `tokens`, but 0 for a charge, which no quota can refuse.
+        /// As `tokens`, if each refund has come off the calls under its own periods.
+        var counted: Int
+        /// As `counted`, but 0 for a charge, which no quota can refuse.
         var admitted: Int
         /// The quotas that have admitted it.
         var limits: [Model.Period.Counter: Int]
@@ -60,7 +62,7 @@ struct Spending {
             Entry(
                 ticket: taken.ticket, id: taken.id, time: taken.time,
                 spentAt: taken.time + (taken.isCharge ? 0 : taken.dueIn + taken.life), tokens: taken.tokens,
-                unrefunded: taken.tokens,
+                unrefunded: taken.tokens, counted: taken.tokens,
                 admitted: taken.isCharge ? 0 : taken.tokens,
                 limits: quotas.filter { $1.count == limits.count }.mapValues { $0.max()! },
                 least: quotas.mapValues { $0.min()! }, overage: limits.compactMap(\.overage).max() ?? 0))
@@ -73,7 +75,7 @@ struct Spending {
         let entry: Entry = entries[at]
         (entries[at].tokens, entries[at].admitted) = (min(entry.tokens, used), min(entry.admitted, used))
         (entries[at].ticket, entries[at].spentAt) = (mayStayOpen ? ticket : nil, entry.time)
-        entries[at].unrefunded = min(entry.unrefunded, used)
+        (entries[at].unrefunded, entries[at].counted) = (min(entry.unrefunded, used), min(entry.counted, used))
         // If a refund has taken the tokens of a late commit first, other spent ones go.
         refund(
             entry.unrefunded - entries[at].unrefunded - (entry.tokens - entries[at].tokens),
@@ -92,7 +94,9 @@ struct Spending {
         }
         take(\.tokens) { _ in true }
         // Under plans with different periods, nobody knows which quota has admitted the returned tokens.
-        for periods in Set(entries.map { Set($0.limits.keys) }) { take(\.admitted) { Set($0.limits.keys) == periods } }
+        for periods in Set(entries.map { Set($0.limits.keys) }) {
+            for field in [\Entry.counted, \Entry.admitted] { take(field) { Set($0.limits.keys) == periods } }
+        }
     }
 
     /// Takes a call's tokens off. If a refund has taken them first, other spent ones go.
@@ -187,7 +191,7 @@ struct Spending {
             // What an earlier plan's quota has not paid for takes nothing of this one.
             let earlier: Int = all.filter { $0.time < start }.reduce(0) { sum, entry in
                 let most: Int = counter.slides ? .max : entry.limits[counter] == nil ? 0 : entry.least[counter]!
-                return max(sum, min(sum + entry.tokens, most))
+                return max(sum, min(sum + min(entry.tokens, entry.counted), most))
             }
             let overage: Int = judged.map(\.overage).max()!
             let (admitted, allowed): (Int, Int) = (

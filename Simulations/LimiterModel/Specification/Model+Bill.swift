@@ -113,6 +113,7 @@ extension Model {
 
         /// Counts a late commit in the row of its reservation. Returns how many of the `credits` it has taken.
         mutating func count(late tokens: Int, of part: Reservation, limit: Int?, credits: Int) -> Int {
+            rows.removeAll { $0.used == 0 && $0.leftAt != nil }
             if !rows.contains(where: { $0.plan == part.plan }) {
                 let place: Int = rows.firstIndex { $0.leftAt ?? .infinity > part.takenAt }!
                 rows.insert(Row(plan: part.plan, limit: limit, leftAt: part.takenAt), at: place)

@@ -62,7 +62,7 @@ extension Model {
             (notice.isCertain, notice.isOptional) = (!mayHaveLoans, mayHaveLoans)
             (notice.limit, notice.isRefusal) = (window.limit(quota.tokens), true)
             if notice.limit > 0 { tellOfRefusal(name, by: period, as: notice) }
-            if takesCredits, let cap = limits.overage,
+            if takesCredits, let cap = limits.overage, self[name].hasName(at: now),
                 period.isFixed || self[name].windows[period.counter]?.end == window.end
             {
                 tell(name, ofCap: cap, period, as: notice)

@@ -25,7 +25,8 @@ struct RowSums {
     /// How a row of the export differs from its lines; nil if it does not.
     ///
     /// An open row shows a change of its rule at once, and the lines have that only with the key's next change. So if
-    /// the rule `mayHaveChanged`, the row may have another limit, and the overage that follows from that.
+    /// the rule `mayHaveChanged`, the row may have another limit, and the overage that follows from that. A row
+    /// that the key had left is its last one again if the rule has lost the later plan.
     func difference(from shown: WindowUsage, mayHaveChanged: Bool) -> String? {
         let row: Row = rows[shown.plan ?? ""] ?? Row()
         guard row.used == shown.used else { return "has used \(shown.used), and its lines add up to \(row.used)" }
@@ -33,7 +34,7 @@ struct RowSums {
         guard lines.fromCredits == shown.fromCredits else {
             return "has \(shown.fromCredits) from credits, and its lines add up to \(lines.fromCredits)"
         }
-        let followsRule: Bool = mayHaveChanged && !shown.isFinal && lines.leftAt == nil
+        let followsRule: Bool = mayHaveChanged && !shown.isFinal
         if followsRule, shown.limit != lines.limit {
             guard let new = shown.limit, let old = lines.limit else { return nil }
             let isExplained: Bool = (min(0, new - old)...max(0, new - old)).contains(lines.overage - shown.overage)
