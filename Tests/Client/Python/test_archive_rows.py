@@ -104,9 +104,12 @@ def test_lost_windows_plans_grants_and_quotas_come_back_with_their_rows(cluster,
     assert cluster.figures("shrunk") == [("pro", 4000, 1000, 0)]
     assert cluster.figures("raised") == [("pro", 1500, 1200, 300)]
     assert [used for _, used, _, _ in cluster.figures("hasty")] == [1, 2, 3, 4]
+    # Windows within one second may have the same `start` in the export, and so the same `window_start`.
     sums = "SELECT key, plan, sum(tokens), sum(overage) FROM millrace_items GROUP BY key, window_start, plan"
     exported = [(row["key"], row["plan"] or "", row["used"], row["overage"]) for row in cluster.rows()]
-    assert sorted(cluster.archive.sql(sums)) == sorted(exported)
+    items = sorted(cluster.archive.sql(sums))
+    assert [row for row in items if row[0] != "hasty"] == sorted(row for row in exported if row[0] != "hasty")
+    assert sum(tokens for key, _, tokens, _ in items if key == "hasty") == 10
 
 
 @pytest.mark.parametrize("period", ["720h", "year"])

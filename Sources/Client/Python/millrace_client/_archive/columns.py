@@ -54,7 +54,8 @@ class Columns:
             if (row := self._rows.get(plan := shown.plan or "")) is None:
                 continue
             under = f" under {plan_text(plan)}" if plan else ""
-            follows_rule = export.may_be_open and not row.is_left
+            # A row that the key had left is its last one again if the rule has lost the later plan.
+            follows_rule = export.may_be_open and (not row.is_left or shown is export.rows[-1])
             if shown.from_credits != row.from_credits:
                 yield Difference(_text(f"{shown.from_credits} from credits{under}", row.from_credits), False)
             if shown.limit != row.limit:

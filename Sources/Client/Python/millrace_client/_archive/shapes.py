@@ -85,7 +85,9 @@ class Shapes:
             now = present[window]
             for totals, shapes in versions:
                 limits = {plan: shape.limit for (own, plan), shape in shapes.items() if own == window}
-                has_limits = all(self._has_limit((window, plan), limit) for plan, limit in limits.items())
+                # A plan that has had only a grant has no row, and so no limit to get back.
+                used = (plan for plan in limits if totals[window].tokens[plan] or totals[window].overage[plan])
+                has_limits = all(self._has_limit((window, plan), limits[plan]) for plan in used)
                 if limits and has_limits and totals[window].paid() == now.paid():
                     lacking = ((plan, totals[window].overage[plan] - now.overage[plan]) for plan in limits)
                     yield from (((window, plan), tokens) for plan, tokens in lacking if tokens)
