@@ -49,6 +49,10 @@ struct JournalLaw {
         }
         guard let key = line.key.map({ Key(rule: line.rule, name: $0) }), !unclear.contains(key) else { return }
         let start: Int64 = figures.row?.start ?? figures.window
+        // A replay may bring back a window that the key has forgotten.
+        if line.kind == .replay, figures.tokens == figures.usedAfter, figures.row?.end ?? .max <= line.at {
+            used[key]?[start] = nil
+        }
         let before: Int64? = used[key, default: [:]].updateValue(figures.usedAfter, forKey: start)
         if before == nil, figures.tokens == figures.usedAfter { payers[key, default: [:]][start] = [:] }
         if figures.row == nil { payers[key]?[start] = nil }

@@ -34,7 +34,7 @@ struct JournalTests {
     }
 
     @Test func aPurchaseContinuesTheRowWhoseSecondAnEmptyWindowShares() {
-        log.ledger.use(format: 15)
+        log.use(format: 15)
         log.edit(.used(4, per: nil), .newWindow)
         log.take(1)
         log.edit(.newWindow)
