@@ -175,8 +175,9 @@ struct TwoPlanTests {
     @Test func aPermitWhoseCreditsAnotherPlanTakesEarnsABlock() {
         let plans = ["a": Model.Plan(quotas: quota(10, in: day))]
         let run = ModelRun(Model.Rule("r", quotas: monthly(1), plans: plans, blockFor: hour))
+        run.take(2, plan: "a")
         run.change(.credit(7))
-        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 5), Model.Permit("r", "k", cost: 14, plan: "a")]))
+        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 5), Model.Permit("r", "k", cost: 12, plan: "a")]))
         #expect(answer.blocked == [true, true] && run.disagreement == nil)
     }
 
