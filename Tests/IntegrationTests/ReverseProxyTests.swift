@@ -104,6 +104,31 @@ extension SystemTests {
             }
         }
 
+        @Test("Behind each proxy, a chain limits the address before the key, and bills only what has passed")
+        func chains() throws {
+            let port: Int = try FreePorts.take(1)[0]
+            let app = try ChildProcess(
+                Tool.path("python3"), ["-c", Self.app, "\(port)"], output: "/dev/null", errors: "/dev/null")
+            defer { app.destroy() }
+            try ClusterHarness.run(nodes: 3, with: ["--trusted-proxies", "127.0.0.1"]) { cluster in
+                let paid: String = #"{"name":"by-key","quota":"100/month","key":{"header":"X-Api-Key"}}"#
+                try cluster.apply(#"{"rules":[{"name":"by-address","rate":"3/1d"},\#(paid)]}"#)
+                for kind in ReverseProxy.Kind.allCases {
+                    let proxy = try ReverseProxy(
+                        kind, nodes: cluster.nodes.map { ($0.host, $0.httpPort) }, token: "none", app: port,
+                        rules: "by-address,by-key")
+                    let isUp = eventually(within: 60) { (try? status(proxy, key: "up", from: 9)) == 200 }
+                    try #require(isUp, "\(proxy.log)")
+                    let statuses: [Int] = try ["a", "b", "c", "d", "a"].map { try status(proxy, key: $0) }
+                    #expect(statuses == [200, 200, 200, 429, 429], "\(proxy)\n\(proxy.log)")
+                    let state: HTTPAnswer = try HTTPCall.send(
+                        "GET /v1/key?rule=by-key", port: cluster.nodes[0].httpPort,
+                        headers: ["Millrace-Key": "\(proxy)-a"])
+                    #expect(state.json["remaining"] as? Int == 99, "\(proxy): \(state.body)")
+                }
+            }
+        }
+
         /// Sends a plain request, one that nginx redirects, and one with a visitor's own id, which is always the same.
         /// Returns how many the application has served.
         private func visit(_ proxy: ReverseProxy) throws -> Int {

@@ -13,7 +13,7 @@ from node import PATIENCE, Ports
 from redis import Redis, RedisError
 
 RULES: str = """
-rules: [{name: bench, rate: 1000000/s}]
+rules: [{name: bench, rate: 1000000/s}, {name: second, rate: 1000000/s}]
 ---
 domain: bench
 counting: buckets
@@ -74,6 +74,10 @@ def check(ports: Ports, _depth: int) -> AbstractContextManager[Request]:
     return over_http(ports.http, "GET /v1/check/bench HTTP/1.1\r\nX-Forwarded-For: 192.0.2.7", "")
 
 
+def chain(ports: Ports, _depth: int) -> AbstractContextManager[Request]:
+    return over_http(ports.http, "GET /v1/check/bench,second HTTP/1.1\r\nX-Forwarded-For: 192.0.2.7", "")
+
+
 @contextmanager
 def should_rate_limit(ports: Ports, _depth: int) -> Iterator[Request]:
     # The domain `bench` with the descriptor `user: 1`, and the beginning of a response whose code is OK.
@@ -91,5 +95,6 @@ LOADS: dict[str, Load] = {
     "http": Load(1, acquire),
     "http-batch": Load(16, acquire),
     "check": Load(1, check),
+    "chain": Load(1, chain),
     "grpc": Load(1, should_rate_limit),
 }

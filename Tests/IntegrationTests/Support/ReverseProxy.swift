@@ -19,7 +19,7 @@ final class ReverseProxy: CustomStringConvertible {
     /// `keepsTimeouts`, it waits long enough for a busy machine. If it `isInSite`, it has a ``ProxySite``'s settings.
     init(
         _ kind: Kind, nodes: [(host: String, port: Int)], token: String, app: Int, authority: String? = nil,
-        keepsTimeouts: Bool = false, isInSite: Bool = false
+        keepsTimeouts: Bool = false, isInSite: Bool = false, rules: String = "web"
     ) throws {
         let (folder, ports) = (try TemporaryFolder(), try FreePorts.take(2))
         (self.kind, self.folder, port) = (kind, folder, ports[0])
@@ -34,6 +34,7 @@ final class ReverseProxy: CustomStringConvertible {
                 .replacing("0.0.0.0", with: "127.0.0.1")
                 .replacing(#/127\.0\.0\.1((?::|, port_value: )808([123]))/#) { nodes[Int($0.2)! - 1].host + $0.1 }
                 .replacing(#/[0-9]{4}/#) { match in moved[Int(match.0)!].map(String.init) ?? String(match.0) }
+                .replacing(#/(/v1/[a-z-]+/|millrace_rule |vars rule )web/#) { $0.1 + rules }
                 .replacing("TOKEN", with: token).replacing("/etc/millrace/authority.pem", with: authority ?? "")
         }
         let patient: [String] = blocks.map { block in

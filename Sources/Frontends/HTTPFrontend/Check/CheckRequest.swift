@@ -7,7 +7,8 @@ import NIOHTTP1
 /// decoded, and cannot be invalid. A visitor could also send `Millrace-Call`, and buy endless requests with one id. So
 /// that field counts only under the paths that end in `-once`, by which the proxy says that it sets the field.
 struct CheckRequest {
-    let rule: String
+    /// The name of a rule, or those of a ``Chain`` with commas between them.
+    let rules: String
     /// The status that refuses the visitor.
     let refusal: HTTPResponse.Status
     let fields: HTTPHeaders
@@ -45,7 +46,7 @@ struct CheckRequest {
         let name = target.utf8.dropFirst(path.prefix.utf8.count).prefix {
             $0 != UInt8(ascii: "/") && $0 != UInt8(ascii: "?")
         }
-        rule = String(decoding: name, as: UTF8.self)
+        rules = String(decoding: name, as: UTF8.self)
         (refusal, hasID) = (path.refusal, path.hasID)
         self.fields = fields()
     }

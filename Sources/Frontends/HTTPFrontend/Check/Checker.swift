@@ -9,7 +9,7 @@ import NIOCore
 import NIOHTTP1
 import Synchronization
 
-/// Answers reverse proxies: takes one token for the visitor of a ``CheckRequest``.
+/// Answers reverse proxies: takes one token under each rule for the visitor of a ``CheckRequest``.
 ///
 /// A proxy may let a visitor pass if its question fails. So errors are only for what the operator has set up, and for
 /// nodes that cannot decide. Whatever a visitor can cause is counted or refused.
@@ -31,30 +31,74 @@ final class Checker: Sendable {
 
     /// Answers a request that the event loop has passed on. Throws as ``Acquirer`` does.
     func respond(to request: CheckRequest, _ head: HTTPRequest, client channel: any Channel) async throws -> Response {
-        guard let step = try step(request, from: channel.remoteAddress) else { return Response(status: .ok) }
+        guard var chain = try chain(of: request, from: channel.remoteAddress) else { return Response(status: .ok) }
+        var step: Acquirer.Step = chain.step(by: acquirer)
+        while case .undecided(let pending, let answer) = step {
+            let decision: Decision = try await acquirer.decision(of: pending, for: answer, client: channel)
+            step = chain.goesOn(after: decision) ? chain.step(by: acquirer) : .decided(decision, answer)
+        }
         return try await acquirer.finish(step, for: head, client: channel)
     }
 
-    /// Finds the visitor's bucket, and decides from the table if possible, without suspension. Nil if the rule does
-    /// not count the request.
-    func step(_ request: CheckRequest, from peer: SocketAddress?) throws(Problem) -> Acquirer.Step? {
+    /// Finds the visitor's bucket under each rule, and takes nothing. Nil if no rule counts the request.
+    func chain(of request: CheckRequest, from peer: SocketAddress?) throws(Problem) -> Chain? {
         try authorize(request.fields)
         guard let directory = acquirer.path.directory else { throw Acquirer.problem(.starting) }
-        // Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It
-        // is no 503 either, for which proxies avoid the node.
-        var unknown: Problem { .unknownRule(request.rule, near: [], status: .internalServerError) }
-        guard Rule.isName(request.rule), let place = directory.rules.place(ofRule: request.rule) else { throw unknown }
+        guard request.rules.utf8.contains(UInt8(ascii: ",")) else {
+            return try link(request.rules, of: request, from: peer, in: directory).map {
+                Chain($0, then: [], drift: directory.drift)
+            }
+        }
+        var links: [Chain.Link] = []
+        for name in try Checker.names(ofChain: request.rules, in: directory) {
+            if let link = try link(name, of: request, from: peer, in: directory) { links.append(link) }
+        }
+        return links.first.map { Chain($0, then: Array(links.dropFirst()), drift: directory.drift) }
+    }
+
+    /// Checks what does not depend on the visitor, so that a wrong chain fails for everybody.
+    private static func names(ofChain text: String, in directory: RuleDirectory) throws(Problem) -> [String] {
+        let names: [String] = text.utf8
+            .split(separator: UInt8(ascii: ","), maxSplits: Chain.maximumLength, omittingEmptySubsequences: false)
+            .map { String(decoding: $0, as: UTF8.self) }
+        guard names.count <= Chain.maximumLength else {
+            throw invalidChain("it has more than \(Chain.maximumLength) rules", remedy: "name fewer rules")
+        }
+        for (i, name) in names.enumerated() {
+            let place: Int = try place(ofRule: name, in: directory)
+            guard !names[..<i].contains(name) else {
+                throw invalidChain("it has rule '\(name)' twice", remedy: "name each rule once")
+            }
+            guard i == names.count - 1 || !directory.rules[place].rule.isMeter else {
+                throw invalidChain(
+                    "rule '\(name)' is a meter, so it would bill the requests that a later rule refuses",
+                    remedy: "name at most one meter, and put it last")
+            }
+        }
+        return names
+    }
+
+    private static func place(ofRule name: String, in directory: RuleDirectory) throws(Problem) -> Int {
+        guard Rule.isName(name), let place = directory.rules.place(ofRule: name) else { throw unknown(name) }
+        return place
+    }
+
+    /// Nil if the rule does not count the request.
+    private func link(_ rule: String, of request: CheckRequest, from peer: SocketAddress?, in directory: RuleDirectory)
+        throws(Problem) -> Chain.Link?
+    {
+        let place: Int = try Checker.place(ofRule: rule, in: directory)
         let source = directory.rules[place].rule.keySource
         let visitor = Visitor(
             fields: request.fields, peer: peer, proxies: proxies, options: directory.rules[place].rule.visitors)
         warn(aboutProxy: peer, of: visitor)
         guard visitor.isCounted else { return nil }
         guard directory.rules[place].rule.takesTokens else {
-            throw .onlySlots(request.rule, status: .internalServerError)
+            throw .onlySlots(rule, status: .internalServerError)
         }
         let key = directory.shortened(visitor.key(from: source, isSecret: directory.rules[place].rule.hasSecretKeys))
-        guard var bucket = directory.bucket(rule: request.rule.utf8.span.bytes, key: key.span.bytes) else {
-            throw unknown
+        guard var bucket = directory.bucket(rule: rule.utf8.span.bytes, key: key.span.bytes) else {
+            throw Checker.unknown(rule)
         }
         if visitor.isAmbiguous(for: source), !bucket.isShadow {
             throw Checker.ambiguous("key", field: "by which requests are counted", status: request.refusal)
@@ -73,19 +117,19 @@ final class Checker: Sendable {
                 if let named = directory.bucket(bucket, plan: plan) {
                     bucket = named
                 } else {
-                    warn(aboutPlan: plan, of: request.rule)
+                    warn(aboutPlan: plan, of: rule)
                 }
             }
         }
         bucket.listsLimits = true
         let answer = DecisionAnswer(
-            rule: request.rule, bucket: bucket, hasLegacyHeaders: acquirer.hasLegacyHeaders,
+            rule: rule, bucket: bucket, hasLegacyHeaders: acquirer.hasLegacyHeaders,
             visitorRefusal: request.refusal)
         guard directory.isMetered(bucket), Checker.canWithdrawTurns(of: bucket), let id = request.id,
             let given = Invocation(ofProxy: id, for: bucket.id)
-        else { return acquirer.step(taking: 1, key: key, drift: directory.drift, answer: answer) }
-        return acquirer.step(
-            taking: 1, key: key, drift: directory.drift, answer: answer, by: given.used(by: directory) { _ in true },
+        else { return Chain.Link(key: key, answer: answer) }
+        return Chain.Link(
+            key: key, answer: answer, invocation: given.used(by: directory) { _ in true },
             note: directory.hasJournal(bucket) ? given.note() : nil)
     }
 
@@ -111,6 +155,18 @@ final class Checker: Sendable {
                 headers: [HTTPField(name: .wwwAuthenticate, value: "\(CheckRequest.tokenField) realm=\"millrace\"")])
         }
         try Caller(token: token).need(.decide)
+    }
+
+    /// Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It is no
+    /// 503 either, for which proxies avoid the node.
+    private static func unknown(_ rule: String) -> Problem {
+        .unknownRule(rule, near: [], status: .internalServerError)
+    }
+
+    private static func invalidChain(_ detail: String, remedy: String) -> Problem {
+        Problem(
+            status: .internalServerError, name: "invalid-chain", title: "The proxy's chain of rules is wrong",
+            detail: detail, remedy: remedy)
     }
 
     private static func ambiguous(_ what: String, field: String, status: HTTPResponse.Status) -> Problem {

@@ -42,6 +42,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var asked: (answer: DecisionAnswer, form: ResponseText.Form)?
     /// Its permits, if it has a list.
     private var permits: ResolvedCall?
+    /// Its chain, if further rules follow the one that the runtime decides.
+    private var unfinished: (chain: Chain, request: PlainRequest)?
     /// That request, if it has an idempotency key.
     private var repeatable: PlainRequest?
     /// The number of requests that Hummingbird has not answered yet.
@@ -311,12 +313,24 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     // MARK: Answering
 
     private func decide(_ request: PlainRequest, _ context: ChannelHandlerContext) {
-        let step: Acquirer.Step? =
-            if let check = request.check {
-                try? router.checker.step(check, from: context.channel.remoteAddress)
-            } else {
-                try? router.acquirer.step(request.body, by: request.invocation, patience: request.patience)
-            }
+        guard let check = request.check else {
+            let step = try? router.acquirer.step(request.body, by: request.invocation, patience: request.patience)
+            return follow(step, of: request, context)
+        }
+        guard let chain = try? router.checker.chain(of: check, from: context.channel.remoteAddress),
+            !chain.needsPatience
+        else { return passWhole(request, context) }
+        follow(chain, of: request, context)
+    }
+
+    private func follow(_ chain: consuming Chain, of request: PlainRequest, _ context: ChannelHandlerContext) {
+        let step: Acquirer.Step = chain.step(by: router.acquirer)
+        if case .undecided = step, chain.hasLaterRules { unfinished = (chain, request) }
+        follow(step, of: request, context)
+    }
+
+    @inline(__always)
+    private func follow(_ step: Acquirer.Step?, of request: PlainRequest, _ context: ChannelHandlerContext) {
         switch step {
         case .decided(let decision, let answer):
             write(answer.text(decision, form: form(of: request), date: date.now))
@@ -366,7 +380,10 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         // The client may have disconnected meanwhile.
         guard let context, let (answer, form) = asked.take() else { return }
         let resolved: ResolvedCall? = permits.take()
-        if let request = repeatable.take(), decision.dueIn > 0 {
+        let repeated: PlainRequest? = repeatable.take()
+        if var rest = unfinished.take(), rest.chain.goesOn(after: decision) {
+            follow(rest.chain, of: rest.request, context)
+        } else if let request = repeated, decision.dueIn > 0 {
             passWhole(request, context)
         } else if let cause = decision.cause {
             var problem: Problem = answer.problem(cause)

@@ -43,12 +43,19 @@ struct Acquirer: Sendable {
         case .decided(let decision, let answer):
             return answer.response(decision, to: head)
         case .undecided(let request, let answer):
-            let decision = await pending.decide(request, by: handler).decision
-            if let cause = decision.cause { throw answer.problem(cause) }
-            return answer.response(try await waitForTurn(decision, client: channel), to: head)
+            return answer.response(try await decision(of: request, for: answer, client: channel), to: head)
         case .permits(let call):
             return try await acquire(call, for: head, client: channel)
         }
+    }
+
+    /// Waits for the runtime's decision, and for the call's turn.
+    func decision(of request: PendingRequest, for answer: DecisionAnswer, client channel: any Channel) async throws
+        -> Decision
+    {
+        let decision: Decision = await pending.decide(request, by: handler).decision
+        if let cause = decision.cause { throw answer.problem(cause) }
+        return try await waitForTurn(decision, client: channel)
     }
 
     /// Takes the tokens of all permits, or none.

@@ -19,6 +19,13 @@ struct DecisionAnswer {
     var hasDetails: Bool = false
     /// Whether the log keeps the call's automatic id if it passes, so that its client should release that.
     var isRemembered: Bool = false
+    /// The rules before it in a ``Chain``. An admission has their items too.
+    var earlier: [Admission] = []
+
+    struct Admission {
+        let answer: DecisionAnswer
+        let decision: Decision
+    }
 
     /// What only the answer to a list of permits, a reservation or a charge has.
     struct Extras {
@@ -198,33 +205,70 @@ struct DecisionAnswer {
 
     /// Adds the header fields, in their order.
     private func addFields(of decision: Decision, isProblem: Bool, to fields: inout some FieldWriter & ~Copyable) {
-        let resetSeconds = DecisionAnswer.ceiling(decision.resetAfter, 1_000_000_000)
-        // At least a second. With 0, clients would try again at once.
-        let retrySeconds = max(1, DecisionAnswer.ceiling(decision.finiteWait, 1_000_000_000))
         fields.add(.contentType) { $0 += isProblem ? Problem.contentType : "application/json" }
-        if !bucket.isAccount {
-            // The burst, and the seconds in which an empty bucket fills.
-            fields.add(Self.policyName) { value in
-                value.add("", quoted: rule)
-                value.add(";q=", bucket.burst)
-                value.add(";w=", max(1, DecisionAnswer.ceiling(bucket.room, 1_000_000_000)))
-            }
-            fields.add(Self.rateLimitName) { value in
-                let seconds: Int64 = decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds
-                LimitList.writeState(of: rule, remaining: decision.remaining, seconds: seconds, into: &value)
-            }
+        if decision.isAllowed, !earlier.isEmpty {
+            addLimits(of: earlier + [Admission(answer: self, decision: decision)], to: &fields)
         } else if !isUnlimited(decision) {
-            let list = LimitList(rule: rule, decision)
-            if decision.account != nil { fields.add(Self.policyName) { list.writePolicies(into: &$0) } }
-            fields.add(Self.rateLimitName) { list.writeStates(retrySeconds: retrySeconds, into: &$0) }
-        }
-        if hasLegacyHeaders, !isUnlimited(decision) {
-            fields.add(Self.legacyLimitName) { $0 += decision.limit }
-            fields.add(Self.legacyRemainingName) { $0 += decision.remaining }
-            fields.add(Self.legacyResetName) { $0 += resetSeconds }
+            if hasPolicies(decision) { fields.add(Self.policyName) { writePolicies(of: decision, into: &$0) } }
+            fields.add(Self.rateLimitName) { writeStates(of: decision, into: &$0) }
+            addLegacyFields(of: decision, to: &fields)
         }
         if decision.isReplayed { fields.add(.replayed) { $0 += "true" } }
-        if !decision.isAllowed, !decision.needsCredits { fields.add(.retryAfter) { $0 += retrySeconds } }
+        if !decision.isAllowed, !decision.needsCredits { fields.add(.retryAfter) { $0 += retrySeconds(of: decision) } }
+    }
+
+    /// Each field has one line, since some proxies pass on only the first. The older fields describe the nearest limit.
+    private func addLimits(of chain: [Admission], to fields: inout some FieldWriter & ~Copyable) {
+        let limited: [Admission] = chain.filter { !$0.answer.isUnlimited($0.decision) }
+        guard let nearest = limited.min(by: { $0.decision.remaining < $1.decision.remaining }) else { return }
+        if limited.contains(where: { $0.answer.hasPolicies($0.decision) }) {
+            fields.add(Self.policyName) { value in
+                for (i, link) in limited.lazy.filter({ $0.answer.hasPolicies($0.decision) }).enumerated() {
+                    if i > 0 { value.add(", ") }
+                    link.answer.writePolicies(of: link.decision, into: &value)
+                }
+            }
+        }
+        fields.add(Self.rateLimitName) { value in
+            for (i, link) in limited.enumerated() {
+                if i > 0 { value.add(", ") }
+                link.answer.writeStates(of: link.decision, into: &value)
+            }
+        }
+        addLegacyFields(of: nearest.decision, to: &fields)
+    }
+
+    private func hasPolicies(_ decision: Decision) -> Bool { !bucket.isAccount || decision.account != nil }
+
+    /// A rate has its burst, and the seconds in which an empty bucket fills.
+    @inline(__always)
+    private func writePolicies(of decision: Decision, into value: inout TextBytes) {
+        guard !bucket.isAccount else { return LimitList(rule: rule, decision).writePolicies(into: &value) }
+        value.add("", quoted: rule)
+        value.add(";q=", bucket.burst)
+        value.add(";w=", max(1, DecisionAnswer.ceiling(bucket.room, 1_000_000_000)))
+    }
+
+    @inline(__always)
+    private func writeStates(of decision: Decision, into value: inout TextBytes) {
+        guard !bucket.isAccount else {
+            return LimitList(rule: rule, decision).writeStates(retrySeconds: retrySeconds(of: decision), into: &value)
+        }
+        let seconds: Int64 = decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds(of: decision)
+        LimitList.writeState(of: rule, remaining: decision.remaining, seconds: seconds, into: &value)
+    }
+
+    @inline(__always)
+    private func addLegacyFields(of decision: Decision, to fields: inout some FieldWriter & ~Copyable) {
+        guard hasLegacyHeaders else { return }
+        fields.add(Self.legacyLimitName) { $0 += decision.limit }
+        fields.add(Self.legacyRemainingName) { $0 += decision.remaining }
+        fields.add(Self.legacyResetName) { $0 += DecisionAnswer.ceiling(decision.resetAfter, 1_000_000_000) }
+    }
+
+    /// At least 1. With 0, clients would try again at once.
+    private func retrySeconds(of decision: Decision) -> Int64 {
+        max(1, DecisionAnswer.ceiling(decision.finiteWait, 1_000_000_000))
     }
 
     private func isUnlimited(_ decision: Decision) -> Bool {
