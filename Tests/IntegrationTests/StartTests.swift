@@ -88,6 +88,40 @@ extension SystemTests {
             }
         }
 
+        @Test("A node tells systemd when it is ready, logs JSON, and has the usual metrics of a process")
+        func conventions() throws {
+            let (folder, ports) = (try TemporaryFolder(), try FreePorts.take(2))
+            let (log, heard, socket) = (folder.file("log"), folder.file("heard"), "@millrace-test-\(ports[0])")
+            let listen: String = """
+                import socket, sys
+                own = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+                own.bind(sys.argv[1].replace("@", "\\0"))
+                print("bound", flush=True)
+                print(own.recv(99).decode(), flush=True)
+                """
+            let systemd = try ChildProcess(Tool.path("python3"), ["-c", listen, socket], output: heard, errors: heard)
+            defer { systemd.destroy() }
+            try #require(eventually(within: 60) { Binary.text(of: heard) == "bound\n" })
+            let serve: [String] = [
+                "serve", "--node", "1", "--cluster", "1=127.0.0.1:\(ports[0])", "--data", folder.file("data"),
+                "--http", "127.0.0.1:\(ports[1])", "--log-format", "json",
+            ]
+            let node = try ChildProcess(
+                Binary.path(), serve, environment: ["NOTIFY_SOCKET": socket], output: log, errors: log)
+            defer { node.destroy() }
+            try #require(eventually(within: 60) { Binary.text(of: heard) == "bound\nREADY=1\n" })
+            #expect(try isReady(ports[1]))
+
+            let metrics: String = try HTTPCall.send("GET /metrics", port: ports[1]).body
+            #expect(metrics.contains(#/\nprocess_resident_memory_bytes \d{7,10}\n/#))
+            #expect(metrics.contains(#/\nprocess_open_fds \d\d\n/#))
+            let lines: [[String: String]] = try Binary.text(of: log).split(separator: "\n").map {
+                try JSONDecoder().decode([String: String].self, from: Data($0.utf8))
+            }
+            #expect(lines.contains { $0["level"] == "info" && $0["time_zones"] != nil })
+            #expect(lines.allSatisfy { $0["message"] != nil && $0["time"]?.hasSuffix("Z") == true })
+        }
+
         @Test("A node does not start without the rules that it was given")
         func refusedRules() throws {
             let folder = try TemporaryFolder()

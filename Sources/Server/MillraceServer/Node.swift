@@ -49,6 +49,7 @@ public final class Node: Service {
     private let runtimeGroup: MultiThreadedEventLoopGroup
     private let group: any EventLoopGroup
     private let peerSeed: UInt64
+    let process: ProcessFigures = ProcessFigures()
     private let onReady: @Sendable () -> Void
 
     /// How many threads the front ends should have on this machine. One core is left for the runtime.

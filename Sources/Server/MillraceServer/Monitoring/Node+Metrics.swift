@@ -53,6 +53,7 @@ extension Node {
     /// The program, and the files that it depends on.
     private func addMachine(to metrics: inout MetricsText) {
         metrics.gauge("millrace_build_info", "The program's version.", 1, "version=\"\(Node.version)\"")
+        process.add(to: &metrics, maximumFiles: options.maximumFiles)
         if let disk: DiskSpace.Figures = diskSpace.figures {
             metrics.gauge("millrace_disk_free_bytes", "The space that is left for the data folder.", disk.free)
             metrics.gauge("millrace_disk_size_bytes", "The size of the data folder's file system.", disk.size)

@@ -12,6 +12,7 @@ extension Settings {
     public struct Start: Sendable {
         public var options: NodeOptions
         public var logLevel: Logger.Level
+        public var logFormat: LogFormat
         /// What the operator should know.
         public var warnings: [String]
     }
@@ -25,7 +26,9 @@ extension Settings {
         let level: Logger.Level? = try value("log-level", shape: "one of \(levels)") {
             .init(rawValue: $0.lowercased())
         }
-        var start = Start(options: try nodeOptions(), logLevel: level ?? .info, warnings: [])
+        let format: LogFormat? = try value("log-format", shape: "text or json") { .init(rawValue: $0.lowercased()) }
+        var start = Start(
+            options: try nodeOptions(), logLevel: level ?? .info, logFormat: format ?? .text, warnings: [])
         if ListeningAddresses(start.options).all.count == 1 {
             start.warnings.append(
                 "no application can reach this node: open a port with --http, --resp, --grpc or --clients")

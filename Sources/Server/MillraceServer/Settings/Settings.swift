@@ -15,7 +15,7 @@ public struct Settings: Sendable {
         "watch-rules", "http-names", "http-idle-timeout", "trusted-proxies", "resp-announce", "sentinel-name",
         "resp-password", "token", "tokens", "redis-script",
         "secret-file", "tls-cert", "tls-key", "tls-ca", "insecure", "key-memory", "outage-refill", "start-timeout",
-        "stop-delay", "timescale", "udp", "log-level", "decision-log",
+        "stop-delay", "timescale", "udp", "log-level", "log-format", "decision-log",
     ]
     /// The settings whose values must not appear in messages.
     static let secrets: [String] = ["token", "resp-password"]

@@ -14,13 +14,25 @@ struct NodeProcess {
     let nodes: [NodeOptions]
     /// Whether the process stops when its terminal is closed. Any other SIGHUP reloads files.
     let endsWithTerminal: Bool
+    let logFormat: LogFormat
     /// Called once all nodes answer.
     let whenReady: @Sendable () -> Void
 
-    init(nodes: [NodeOptions], endsWithTerminal: Bool = false, whenReady: @escaping @Sendable () -> Void) {
+    init(
+        nodes: [NodeOptions], endsWithTerminal: Bool = false, logFormat: LogFormat = .text,
+        whenReady: @escaping @Sendable () -> Void
+    ) {
         self.nodes = nodes
         self.endsWithTerminal = endsWithTerminal
+        self.logFormat = logFormat
         self.whenReady = whenReady
+    }
+
+    /// Says why the process ends, in the format of its log.
+    func report(_ failure: StartFailure) -> ExitCode {
+        guard logFormat == .json else { return fail(failure) }
+        Logger(label: "millrace").critical("\(failure.description)")
+        return ExitCode(failure.code.exitCode)
     }
 
     func run() async throws {
@@ -37,7 +49,7 @@ struct NodeProcess {
                 if notReady.subtract(1, ordering: .relaxed).newValue == 0 { whenReady() }
             } onFatal: { failure in
                 // This process might give wrong answers now, so it ends at once, like a machine after a power failure.
-                _ = fail(failure)
+                _ = report(failure)
                 if failure.code == .disk { endConnections() }
                 _exit(failure.code.exitCode)
             }
@@ -86,8 +98,9 @@ private func endConnections() {
 }
 
 /// Structured log lines on standard error.
-func setUpLogging(_ level: Logger.Level) {
-    LoggingSystem.bootstrap { label in
+func setUpLogging(_ level: Logger.Level, format: LogFormat = .text) {
+    LoggingSystem.bootstrap { (label: String) -> any LogHandler in
+        guard format == .text else { return JSONLogHandler(logLevel: level) }
         var handler = StreamLogHandler.standardError(label: label)
         handler.logLevel = level
         return handler

@@ -167,6 +167,9 @@ struct Serve: AsyncParsableCommand {
     @Option(help: "How much to log: trace, debug, info, notice, warning, error or critical.")
     var logLevel: String?
 
+    @Option(help: "How to log: text, or json for one object on each line.")
+    var logFormat: String?
+
     @Option(help: ArgumentHelp("Log every admission to this file (for tests).", valueName: "file", visibility: .hidden))
     var decisionLog: String?
 
@@ -205,6 +208,7 @@ struct Serve: AsyncParsableCommand {
             "timescale": timescale.map(String.init),
             "udp": udp ? "true" : nil,
             "log-level": logLevel,
+            "log-format": logFormat,
             "decision-log": decisionLog,
         ]
     }
@@ -214,10 +218,11 @@ struct Serve: AsyncParsableCommand {
             let settings = try Settings(
                 configFile: config, environment: ProcessInfo.processInfo.environment, flags: flags)
             let start: Settings.Start = try settings.start()
-            setUpLogging(start.logLevel)
+            setUpLogging(start.logLevel, format: start.logFormat)
             for warning in start.warnings { Logger(label: "millrace").warning("\(warning)") }
-            do { try await NodeProcess(nodes: [start.options]) {}.run() } catch let failure as StartFailure {
-                throw settings.withSources(failure)
+            let process = NodeProcess(nodes: [start.options], logFormat: start.logFormat) { ServiceManager.noteReady() }
+            do { try await process.run() } catch let failure as StartFailure {
+                throw process.report(settings.withSources(failure))
             }
         }
     }

@@ -1,0 +1,5 @@
+/// How a node writes the lines of its log.
+public enum LogFormat: String, CaseIterable, Sendable {
+    case text
+    case json
+}
