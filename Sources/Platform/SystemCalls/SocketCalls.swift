@@ -25,6 +25,27 @@ package enum SocketCalls {
         #endif
     }
 
+    /// Sends one datagram to the Unix socket with this name. Returns false if that fails.
+    package static func send(_ message: String, toUnixSocket name: [UInt8]) -> Bool {
+        var address = sockaddr_un()
+        guard name.count < MemoryLayout.size(ofValue: address.sun_path) else { return false }
+        address.sun_family = sa_family_t(AF_UNIX)
+        withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: name) }
+        #if canImport(Darwin) || canImport(Musl)
+            let descriptor: CInt = open(family: AF_UNIX, type: SOCK_DGRAM)
+        #else
+            let descriptor: CInt = open(family: AF_UNIX, type: CInt(SOCK_DGRAM.rawValue))
+        #endif
+        guard descriptor >= 0 else { return false }
+        defer { close(descriptor) }
+        let length = socklen_t(MemoryLayout.offset(of: \sockaddr_un.sun_path)! + name.count)
+        return withUnsafePointer(to: address) { pointer in
+            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                sendto(descriptor, message, message.utf8.count, 0, $0, length) >= 0
+            }
+        }
+    }
+
     /// Whether a server can listen on an address that an idle socket is bound to, if both have `SO_REUSEADDR`.
     package static var canListenOnBoundAddress: Bool {
         #if canImport(Darwin)

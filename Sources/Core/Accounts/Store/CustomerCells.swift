@@ -38,6 +38,12 @@ struct CustomerCells: Sendable {
         cells.set(account, to: cell)
     }
 
+    /// The same for a cell that keeps its shape.
+    mutating func replace(_ cell: CustomerCell, as account: BucketID) {
+        fullAt = max(fullAt, cell.tat)
+        cells.set(account, to: cell)
+    }
+
     private mutating func use(_ shape: CellShape) -> UInt32 {
         count(1, of: shape.counter?.limit)
         return shapes.use(shape)

@@ -106,6 +106,13 @@ struct KeyStore: Sendable {
         return holder == id
     }
 
+    /// Counts tokens in one of the ``otherCounters``.
+    mutating func add(_ tokens: Int64, toOtherCounter id: BucketID) {
+        var counter: Counter = otherCounters[id]!
+        counter.used += tokens
+        otherCounters.set(id, to: counter)
+    }
+
     private mutating func setOtherCounter(_ id: BucketID, to counter: Counter?) {
         guard counter != nil || otherCounters.count > 0 else { return }
         count(from: otherCounters.set(id, to: counter), to: counter)

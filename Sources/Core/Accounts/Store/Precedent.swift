@@ -30,6 +30,12 @@ final class Precedent: Sendable {
         let cell: RateCell
         let terms: BucketTerms
 
+        /// Whether a shape has this rate. The compiler's `==` would go through a table.
+        func matches(_ other: RateCell) -> Bool {
+            other.rate.interval == cell.rate.interval && other.rate.unit == cell.rate.unit && other.rule == cell.rule
+                && other.plan == cell.plan && !other.wasReset
+        }
+
         /// The ``RateCell/tat`` after a call; nil unless the call passes at once.
         func tat(_ old: Int64, after cost: Int64, by priority: Priority, at clock: ClusterClock) -> Int64? {
             let now: Int64 = clock.refill.time
@@ -41,6 +47,9 @@ final class Precedent: Sendable {
     }
 
     let policy: AccountPolicy
+    /// Those of the policy. Each call needs them, and would copy more than that.
+    let journal: UInt64?
+    let hasNotices: Bool
     /// One for each of the rule's periods. Those with a limit come first, in the order of an answer's windows.
     let quotas: [UsualQuota]
     let rate: Rate?
@@ -73,5 +82,7 @@ final class Precedent: Sendable {
         plan = (tier.id, tier.name ?? "")
         answer = ruling.answer
         self.policy = policy
+        journal = policy.journal
+        hasNotices = policy.bookkeeping.hasNotices
     }
 }

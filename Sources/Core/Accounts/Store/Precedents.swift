@@ -43,14 +43,16 @@ struct Precedents {
         guard case .rule = request.limits, known.count > 0 else { return nil }
         let own: StoredTerms? = books.store.details.terms[request.account]
         guard let usual = usualCase(of: request, with: own, books, at: now.time), let precedent = known[usual],
-            precedent.policy.journal == nil || books.journal.room == .forAll
+            precedent.journal == nil || books.journal.room == .forAll
         else { return nil }
         let identity: BucketID? = prefetched ?? CallMemory.identity(of: request, at: now)
         if let call = request.id, let identity {
             guard call.use == .record, call.reservation == 0, calls.isNew(call, as: identity, at: now, clock: now.clock)
             else { return nil }
         }
-        return UsualCall(request, as: identity, by: precedent, for: usual, with: own, in: books.store, at: now)
+        var call = UsualCall(as: identity, by: precedent, credits: own?.terms.credits ?? 0)
+        guard call.decide(request, for: usual, with: own, in: books.store, at: now) else { return nil }
+        return consume call
     }
 
     /// Keeps a ruling that was just saved as a precedent, if it can be one.

@@ -6,12 +6,17 @@ import MillraceTables
 /// A call that a ``Precedent`` admits, with all that it is about to change.
 struct UsualCall {
     private let precedent: Precedent
-    /// The key's cell with its name and its rate after the call, and its counter before the call.
-    private var key: CustomerCells.Open
-    /// False until a new key's cell is stored.
-    private let hasCell: Bool
-    /// The ``RateCell/tat`` and the credits before the call.
-    private let oldTat: Int64
+    /// The key's cell before the call; nil for a new key.
+    private var cell: CustomerCell?
+    /// The rest of the key's name; nil unless a counter gets a new bill.
+    private var newName: CellShape.Name?
+    /// Whether the plan has a rate, and the cell has none yet.
+    private var lacksRate: Bool = false
+    /// The place among the counts of the counter that the cell has.
+    private var placeInCell: Int?
+    /// The ``RateCell/tat`` before and after the call.
+    private var oldTat: Int64 = 0
+    private var tat: Int64 = 0
     private let oldCredits: Int64
     /// One for each of the precedent's quotas.
     private(set) var counts = ShortList<UsualCount>()
@@ -28,72 +33,79 @@ struct UsualCall {
 
     // MARK: Deciding
 
-    /// Nil if the request needs the judge. `own` are the terms of its key.
-    init?(
-        _ request: borrowing AccountRequest, as identity: BucketID?, by precedent: Precedent, for usual: Precedent.Case,
-        with own: StoredTerms?, in store: AccountStore, at now: Moment
-    ) {
-        let stored: CustomerCells.Open? = store.keys.customers[request.account]
-        let extras = UsualQuota.Extras(own)
+    init(as identity: BucketID?, by precedent: Precedent, credits: Int64) {
         self.precedent = precedent
         self.identity = identity
-        key = stored ?? (CustomerCell(shape: 0), CellShape())
-        hasCell = stored != nil
-        oldTat = key.shape.rate == nil ? 0 : key.cell.tat
-        oldCredits = extras.credits
-        guard !hasCell || key.shape.name?.rule == usual.rule, takeRate(for: request, in: store, at: now.clock) else {
-            return nil
+        oldCredits = credits
+    }
+
+    /// Returns false if the request needs the judge. `own` are the terms of its key.
+    ///
+    /// This is no initialiser, since that would own its arguments, and so copy the whole store.
+    mutating func decide(
+        _ request: borrowing AccountRequest, for usual: Precedent.Case, with own: StoredTerms?, in store: AccountStore,
+        at now: Moment
+    ) -> Bool {
+        let stored: CustomerCells.Open? = store.keys.customers[request.account]
+        var (isNamed, inCell): (Bool, UInt64?) = (false, nil)
+        if let stored {
+            guard let name = stored.shape.name, name.rule == usual.rule else { return false }
+            cell = stored.cell
+            isNamed = !now.clock.isPast(max(name.heldUntil, stored.cell.usedUntil))
+            inCell = stored.shape.unit.map { UInt64($0.rawValue) }
         }
-        let isNamed: Bool = key.shape.name.map { !now.clock.isPast(max($0.heldUntil, key.cell.usedUntil)) } ?? false
+        guard takeRate(for: request, over: stored?.shape.rate, in: store, at: now.clock) else { return false }
+        let extras = UsualQuota.Extras(own)
         let splits: SplitWindows? = store.splits.cells[request.account]
         let needsBills: Bool = own?.hasHadCredits == true || splits != nil
-        let all: [UsualQuota] = precedent.quotas
-        let quotas: Span<UsualQuota> = all.span
-        for i in quotas.indices {
-            let id: BucketID = CounterTerms.id(ofCounter: quotas[i].counter, in: request.account)
-            let hasLine: Bool = quotas[i].counter == precedent.policy.journal
+        for i in precedent.quotas.indices {
+            let quota: UsualQuota = precedent.quotas[i]
+            let id: BucketID = CounterTerms.id(ofCounter: quota.counter, in: request.account)
+            let hasLine: Bool = quota.counter == precedent.journal
+            if quota.counter == inCell { placeInCell = i }
             var bill: Bill?
             let count: UsualCount?
             // The first line of a window may need a break before it, unless the key is new.
             if let counter = store.keys.counter(id, of: request.account, in: stored), now.time < counter.end {
-                guard isNamed, counter.used > 0 || !hasLine else { return nil }
+                guard isNamed, counter.used > 0 || !hasLine else { return false }
                 if needsBills || hasLine { bill = store.details.bill(of: counter, id, at: now.clock) }
-                count = quotas[i].count(request.cost, in: counter, billed: bill, splits: splits, extras, at: now)
+                count = quota.count(request.cost, in: counter, billed: bill, splits: splits, extras, at: now)
             } else {
-                guard isNamed ? !hasLine : request.hasOwnName(in: usual.rule, at: now) else { return nil }
+                guard isNamed ? !hasLine : request.hasOwnName(in: usual.rule, at: now) else { return false }
                 let ended: Tally = store.tally(id, of: request.account, in: stored, at: now.clock)
-                count = open(quotas[i], after: ended, for: request, at: now)
+                count = open(quota, after: ended, for: request, at: now)
                 bill = count?.newBill
             }
-            guard let count else { return nil }
+            guard let count else { return false }
             if hasLine {
-                guard let bill, quotas[i].isDated(count.counter, by: bill) else { return nil }
+                guard let bill, quota.isDated(count.counter, by: bill) else { return false }
                 explained = (i, bill.current)
             }
-            if count.newBill != nil {
+            if count.hasNewBill {
                 // Earlier formats have left the limit of a notice on the bill.
-                guard store.told[id]?.limit != 0 else { return nil }
+                guard store.told[id]?.limit != 0 else { return false }
                 let isHeld: Bool = usual.stored != nil || usual.terms != .none || store.planEnds[request.account] != nil
-                key.shape.name = CellShape.Name(rule: usual.rule, plan: usual.requested, heldUntil: isHeld ? .max : 0)
-                key.cell.usedUntil = max(key.cell.usedUntil, count.counter.keptUntil)
+                newName = CellShape.Name(rule: usual.rule, plan: usual.requested, heldUntil: isHeld ? .max : 0)
             }
             paid += count.paid
             counts.append(count)
         }
+        return true
     }
 
     /// Takes the call's tokens from the key's bucket. Returns false unless that has them, and has the plan's rate.
+    @inline(__always)
     private mutating func takeRate(
-        for request: borrowing AccountRequest, in store: AccountStore, at clock: ClusterClock
-    )
-        -> Bool
-    {
+        for request: borrowing AccountRequest, over stored: RateCell?, in store: AccountStore, at clock: ClusterClock
+    ) -> Bool {
+        if stored != nil { oldTat = cell!.tat }
+        tat = cell?.tat ?? 0
         guard let rate = precedent.rate else { return true }
-        guard key.shape.rate.map({ $0 == rate.cell }) ?? !store.keys.otherRates.contains(request.account),
-            let tat = rate.tat(oldTat, after: request.cost, by: request.terms!.priority, at: clock)
+        guard stored.map(rate.matches) ?? !store.keys.otherRates.contains(request.account),
+            let after = rate.tat(oldTat, after: request.cost, by: request.terms!.priority, at: clock)
         else { return false }
-        if key.shape.rate == nil { key.shape.put(rate.cell, into: &key.cell) }
-        key.cell.tat = tat
+        lacksRate = stored == nil
+        tat = after
         return true
     }
 
@@ -147,18 +159,20 @@ struct UsualCall {
     func line(of request: borrowing AccountRequest, _ books: Books) -> JournalLine? {
         guard let (place, window) = explained else { return nil }
         let count: UsualCount = counts[place]
+        var figures = JournalLine.Figures(
+            window: window.start, tokens: request.cost, usedAfter: count.counterAfter.used, credits: -paid,
+            creditsAfter: oldCredits - paid, plan: precedent.plan.name)
+        if !books.now.semantics.lacksAudit {
+            var row = JournalLine.Row(
+                start: window.start, end: window.end, limit: window.limit < 0 ? nil : window.limit)
+            row.overage = count.overageAfter - count.overageBefore
+            row.fromCredits = count.paid
+            figures.row = row
+        }
         var line = JournalLine(.call, at: books.now.time, rule: precedent.policy.name)
-        line.keyBytes = hasCell ? books.store.keys.customers.names[key.cell.key] : request.key
+        line.keyBytes = cell.map { books.store.keys.customers.names[$0.key] } ?? request.key
         line.note = request.note
-        line.figures = JournalLine.Figures(
-            window: window.start, tokens: request.cost,
-            usedAfter: count.counterAfter.used, credits: -paid, creditsAfter: oldCredits - paid,
-            plan: precedent.plan.name)
-        guard !books.now.semantics.lacksAudit else { return line }
-        var row = JournalLine.Row(start: window.start, end: window.end, limit: window.limit < 0 ? nil : window.limit)
-        row.overage = count.overageAfter - count.overageBefore
-        row.fromCredits = count.paid
-        line.figures?.row = row
+        line.figures = figures
         return line
     }
 
@@ -170,31 +184,52 @@ struct UsualCall {
 
     /// Counts the call.
     func admit(_ request: borrowing AccountRequest, _ books: inout Books, _ calls: inout CallMemory) {
-        if let line = line(of: request, books) { books.journal.add(line, of: request.account) }
-        save(for: request, in: &books.store, at: books.now.clock)
+        if explained != nil, let line = line(of: request, books) { books.journal.add(line, of: request.account) }
+        if !saveNumbers(of: request, in: &books.store.keys) {
+            save(for: request, in: &books.store, at: books.now.clock)
+        }
         if let briefUntil { books.keepBriefly(request.limits.rule!, until: briefUntil) }
         if let call = request.id, let identity {
             calls.remember(
                 call, as: identity, under: precedent.policy, result: 0,
                 receipt: receipt(for: request, at: books.now.time), at: books.now)
         }
-        if precedent.policy.bookkeeping.hasNotices, mayBeDueNotice(request, books) {
+        if precedent.hasNotices, mayBeDueNotice(request, books) {
             books.notify(request.account, spending: request.cost)
         }
     }
 
+    /// Most calls change only the usage and the rate's time, so their cell keeps its shape. Returns false for others.
+    private func saveNumbers(of request: borrowing AccountRequest, in keys: inout KeyStore) -> Bool {
+        guard var cell, newName == nil, !lacksRate else { return false }
+        if placeInCell != nil {
+            guard let used = UInt32(exactly: Int64(cell.used) + request.cost) else { return false }
+            cell.used = used
+        }
+        cell.tat = tat
+        keys.customers.replace(cell, as: request.account)
+        for i in counts.indices where i != placeInCell {
+            keys.add(request.cost, toOtherCounter: counterID(i, of: request))
+        }
+        return true
+    }
+
     private func save(for request: borrowing AccountRequest, in store: inout AccountStore, at clock: ClusterClock) {
-        var open: CustomerCells.Open = key
+        var open: CustomerCells.Open = store.keys.customers[request.account] ?? (CustomerCell(shape: 0), CellShape())
+        if let newName { open.shape.name = newName }
+        if lacksRate { open.shape.put(precedent.rate!.cell, into: &open.cell) }
+        open.cell.tat = tat
         for i in counts.indices {
             let (count, id): (UsualCount, BucketID) = (counts[i], counterID(i, of: request))
             let counter: Counter = count.counterAfter
             store.keys.put(counter, as: id, of: request.account, into: &open)
             guard let bill = count.newBill else { continue }
+            open.cell.usedUntil = max(open.cell.usedUntil, counter.keptUntil)
             let isShared: Bool = count.mayShareBill && store.details.share(bill, of: counter, at: clock)
             store.details.bills.set(id, to: isShared ? nil : bill)
             if precedent.plan.id != .none { store.details.name(precedent.plan.id, in: precedent.policy) }
         }
-        if hasCell {
+        if cell != nil {
             store.keys.customers.store(open, as: request.account)
         } else {
             store.keys.customers.add(open, as: request.account, key: request.key!)

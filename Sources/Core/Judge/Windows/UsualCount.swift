@@ -43,6 +43,8 @@ package struct UsualCount: Sendable, BitwiseCopyable {
     /// `tokens` are those that credits have not paid.
     private static func overage(of tokens: Int64, limit: Int64?) -> Int64 { limit.map { max(0, tokens - $0) } ?? 0 }
 
+    package var hasNewBill: Bool { if case .some = newBill { true } else { false } }
+
     package var counterAfter: Counter {
         var after: Counter = counter
         after.used += cost

@@ -5,7 +5,7 @@ package import MillraceLimiterCore
 ///
 /// It serves all keys of the plan, and needs no ``Account``. It returns nil for each call that it cannot admit, or that
 /// would change more than a counter, its bill and the key's credits. The ``Examiner`` then decides.
-package struct UsualQuota: Sendable {
+package final class UsualQuota: Sendable {
     /// What the ``StoredTerms`` of a key add to its plan.
     package struct Extras: Sendable, BitwiseCopyable {
         package let credits: Int64
@@ -27,7 +27,8 @@ package struct UsualQuota: Sendable {
     private let overage: Int64?
     /// The window that a key without a counter opens. It saves each new customer the arithmetic of the calendar.
     private let first: (counter: Counter, bill: Bill)?
-    private let inPlace = InPlace()
+    /// The stamp of most counters: those with this end and this limit, in which no credits have paid.
+    private let common: (end: Int64, limit: Int64?, stamp: UInt64)
 
     /// Whether precedents can count in windows like this one.
     package static func suits(_ window: Window) -> Bool {
@@ -40,6 +41,8 @@ package struct UsualQuota: Sendable {
         counter = window.terms.period!.counter
         overage = window.terms.overage == nil ? nil : tier.overage
         self.requested = requested
+        let stamp: UInt64 = terms.stamp(of: window.counter, requested: requested, fromCredits: 0)
+        common = (window.counter.end, window.limit, stamp)
         let unused = Tally(id: terms.id, counter: nil, ownBill: nil, sharedBill: nil, slide: nil, told: nil)
         let opened: Window = unused.window(terms, at: now)
         first = terms.isFixed ? (opened.counter, unused.bill(of: opened, at: now)) : nil
@@ -60,8 +63,7 @@ package struct UsualQuota: Sendable {
     ) -> UsualCount? {
         let fromCredits: Int64 = terms.credits == nil ? 0 : bill?.current.fromCredits ?? 0
         // The stamp proves that the bill and the key's name have this plan, this limit and these credits.
-        guard counter.isSettled(at: now),
-            counter.stamp == terms.stamp(of: counter, requested: requested, fromCredits: fromCredits),
+        guard counter.isSettled(at: now), counter.stamp == stamp(of: counter, fromCredits: fromCredits),
             var count = count(cost, in: counter, fromCredits: fromCredits, extras)
         else { return nil }
         if let splits {
@@ -105,9 +107,13 @@ package struct UsualQuota: Sendable {
         return (window.counter, tally.bill(of: window, at: now))
     }
 
+    private func stamp(of counter: Counter, fromCredits: Int64) -> UInt64 {
+        let isCommon: Bool = fromCredits == 0 && counter.end == common.end && terms.limit(of: counter) == common.limit
+        return isCommon ? common.stamp : terms.stamp(of: counter, requested: requested, fromCredits: fromCredits)
+    }
+
     private func rewrite(_ bill: Bill, of count: inout UsualCount) {
-        count.counter.stamp = terms.stamp(
-            of: count.counter, requested: requested, fromCredits: bill.current.fromCredits)
+        count.counter.stamp = stamp(of: count.counter, fromCredits: bill.current.fromCredits)
         count.newBill = bill
         count.mayShareBill = terms.mayShare(bill, of: count.counter)
     }

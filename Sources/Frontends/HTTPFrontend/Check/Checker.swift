@@ -157,8 +157,8 @@ final class Checker: Sendable {
         try Caller(token: token).need(.decide)
     }
 
-    /// Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It is no
-    /// 503 either, for which proxies avoid the node.
+    /// Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It is
+    /// no 503 either, for which proxies avoid the node.
     private static func unknown(_ rule: String) -> Problem {
         .unknownRule(rule, near: [], status: .internalServerError)
     }
