@@ -48,6 +48,7 @@ final class Precedent: Sendable {
 
     let policy: AccountPolicy
     /// Those of the policy. Each call needs them, and would copy more than that.
+    let ruleName: String
     let journal: UInt64?
     let hasNotices: Bool
     /// One for each of the rule's periods. Those with a limit come first, in the order of an answer's windows.
@@ -82,6 +83,7 @@ final class Precedent: Sendable {
         plan = (tier.id, tier.name ?? "")
         answer = ruling.answer
         self.policy = policy
+        ruleName = policy.name
         journal = policy.journal
         hasNotices = policy.bookkeeping.hasNotices
     }

@@ -37,10 +37,10 @@ extension UsualCall {
         guard account.policy?.journal != nil else { return true }
         var judged: Books = books
         judged.journal = Journal()
+        var own: Books = judged
+        addLine(of: request, to: &own)
         judged.addLines(of: account, Journal.Cause(.call, note: request.note))
-        var own = Journal()
-        if let line = line(of: request, books) { own.add(line, of: request.account) }
-        let bytes: [[UInt8]] = [judged.journal, own].map { journal in
+        let bytes: [[UInt8]] = [judged.journal, own.journal].map { journal in
             var writer = ByteWriter()
             journal.encode(into: &writer)
             return writer.bytes

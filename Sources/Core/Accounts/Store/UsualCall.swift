@@ -33,6 +33,7 @@ struct UsualCall {
 
     // MARK: Deciding
 
+    @inline(__always)
     init(as identity: BucketID?, by precedent: Precedent, credits: Int64) {
         self.precedent = precedent
         self.identity = identity
@@ -55,7 +56,7 @@ struct UsualCall {
             inCell = stored.shape.unit.map { UInt64($0.rawValue) }
         }
         guard takeRate(for: request, over: stored?.shape.rate, in: store, at: now.clock) else { return false }
-        let extras = UsualQuota.Extras(own)
+        let extras = UsualQuota.Extras(credits: oldCredits, cap: own?.terms.cap)
         let splits: SplitWindows? = store.splits.cells[request.account]
         let needsBills: Bool = own?.hasHadCredits == true || splits != nil
         for i in precedent.quotas.indices {
@@ -63,10 +64,11 @@ struct UsualCall {
             let id: BucketID = CounterTerms.id(ofCounter: quota.counter, in: request.account)
             let hasLine: Bool = quota.counter == precedent.journal
             if quota.counter == inCell { placeInCell = i }
+            let known: Counter? = placeInCell == i ? stored!.shape.counter(in: cell!) : store.keys.otherCounters[id]
             var bill: Bill?
             let count: UsualCount?
             // The first line of a window may need a break before it, unless the key is new.
-            if let counter = store.keys.counter(id, of: request.account, in: stored), now.time < counter.end {
+            if let counter = known, now.time < counter.end {
                 guard isNamed, counter.used > 0 || !hasLine else { return false }
                 if needsBills || hasLine { bill = store.details.bill(of: counter, id, at: now.clock) }
                 count = quota.count(request.cost, in: counter, billed: bill, splits: splits, extras, at: now)
@@ -155,25 +157,22 @@ struct UsualCall {
         return receipt
     }
 
-    /// Its line in the journal; nil if its rule has none.
-    func line(of request: borrowing AccountRequest, _ books: Books) -> JournalLine? {
-        guard let (place, window) = explained else { return nil }
+    /// Adds its line, if its rule has a journal.
+    func addLine(of request: borrowing AccountRequest, to books: inout Books) {
+        guard let (place, window) = explained else { return }
         let count: UsualCount = counts[place]
-        var figures = JournalLine.Figures(
-            window: window.start, tokens: request.cost, usedAfter: count.counterAfter.used, credits: -paid,
-            creditsAfter: oldCredits - paid, plan: precedent.plan.name)
-        if !books.now.semantics.lacksAudit {
-            var row = JournalLine.Row(
-                start: window.start, end: window.end, limit: window.limit < 0 ? nil : window.limit)
-            row.overage = count.overageAfter - count.overageBefore
-            row.fromCredits = count.paid
-            figures.row = row
-        }
-        var line = JournalLine(.call, at: books.now.time, rule: precedent.policy.name)
-        line.keyBytes = cell.map { books.store.keys.customers.names[$0.key] } ?? request.key
+        var line = JournalLine(.call, at: books.now.time, rule: precedent.ruleName)
+        if let cell { line.keyBytes = books.store.keys.customers.names[cell.key] } else { line.keyBytes = request.key }
         line.note = request.note
+        var row = JournalLine.Row(start: window.start, end: window.end, limit: window.limit < 0 ? nil : window.limit)
+        row.overage = count.overageAfter - count.overageBefore
+        row.fromCredits = count.paid
+        var figures = JournalLine.Figures(
+            window: window.start, tokens: request.cost, usedAfter: count.counter.used + request.cost, credits: -paid,
+            creditsAfter: oldCredits - paid, plan: precedent.plan.name)
+        if !books.now.semantics.lacksAudit { figures.row = row }
         line.figures = figures
-        return line
+        books.journal.add(line, of: request.account)
     }
 
     private func counterID(_ place: Int, of request: borrowing AccountRequest) -> BucketID {
@@ -184,7 +183,7 @@ struct UsualCall {
 
     /// Counts the call.
     func admit(_ request: borrowing AccountRequest, _ books: inout Books, _ calls: inout CallMemory) {
-        if explained != nil, let line = line(of: request, books) { books.journal.add(line, of: request.account) }
+        addLine(of: request, to: &books)
         if !saveNumbers(of: request, in: &books.store.keys) {
             save(for: request, in: &books.store, at: books.now.clock)
         }

@@ -24,6 +24,7 @@ package struct UsualCount: Sendable, BitwiseCopyable {
     private let allowedOverage: Int64?
 
     /// Nil if the call does not fit.
+    @inline(__always)
     init?(_ cost: Int64, in counter: Counter, limit: Int64?, fromCredits: Int64, credits: Int64, allowedOverage: Int64?)
     {
         let beyond: Int64 = UsualCount.overage(of: counter.used - fromCredits, limit: limit)

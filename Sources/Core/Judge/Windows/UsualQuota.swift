@@ -11,9 +11,9 @@ package final class UsualQuota: Sendable {
         package let credits: Int64
         let cap: Int64
 
-        package init(_ own: StoredTerms?) {
-            credits = own?.terms.credits ?? 0
-            cap = own?.terms.cap ?? .max
+        package init(credits: Int64, cap: Int64?) {
+            self.credits = credits
+            self.cap = cap ?? .max
         }
     }
 
@@ -63,9 +63,11 @@ package final class UsualQuota: Sendable {
     ) -> UsualCount? {
         let fromCredits: Int64 = terms.credits == nil ? 0 : bill?.current.fromCredits ?? 0
         // The stamp proves that the bill and the key's name have this plan, this limit and these credits.
-        guard counter.isSettled(at: now), counter.stamp == stamp(of: counter, fromCredits: fromCredits),
-            var count = count(cost, in: counter, fromCredits: fromCredits, extras)
-        else { return nil }
+        guard counter.isSettled(at: now), counter.stamp == stamp(of: counter, fromCredits: fromCredits) else {
+            return nil
+        }
+        if splits == nil, extras.credits == 0 { return count(cost, in: counter, fromCredits: fromCredits, extras) }
+        guard var count = count(cost, in: counter, fromCredits: fromCredits, extras) else { return nil }
         if let splits {
             guard let bill, !splits.haveASay(in: count, billed: bill.current, per: self.counter) else { return nil }
         }
@@ -87,7 +89,7 @@ package final class UsualQuota: Sendable {
         }
         counter = terms.stored(counter, keptBy: policy)
         bill.keptUntil = counter.keptUntil
-        guard var count = count(cost, in: counter, fromCredits: 0, Extras(nil)) else { return nil }
+        guard var count = count(cost, in: counter, fromCredits: 0, Extras(credits: 0, cap: nil)) else { return nil }
         rewrite(bill, of: &count)
         return count
     }
@@ -107,6 +109,7 @@ package final class UsualQuota: Sendable {
         return (window.counter, tally.bill(of: window, at: now))
     }
 
+    @inline(__always)
     private func stamp(of counter: Counter, fromCredits: Int64) -> UInt64 {
         let isCommon: Bool = fromCredits == 0 && counter.end == common.end && terms.limit(of: counter) == common.limit
         return isCommon ? common.stamp : terms.stamp(of: counter, requested: requested, fromCredits: fromCredits)
@@ -118,6 +121,7 @@ package final class UsualQuota: Sendable {
         count.mayShareBill = terms.mayShare(bill, of: count.counter)
     }
 
+    @inline(__always)
     private func count(_ cost: Int64, in counter: Counter, fromCredits: Int64, _ extras: Extras) -> UsualCount? {
         UsualCount(
             cost, in: counter, limit: terms.limit(of: counter), fromCredits: fromCredits,
