@@ -62,7 +62,7 @@ extension Model {
             (notice.isCertain, notice.isOptional) = (!mayHaveLoans, mayHaveLoans)
             (notice.limit, notice.isRefusal) = (window.limit(quota.tokens), true)
             if notice.limit > 0 { tellOfRefusal(name, by: period, as: notice) }
-            if takesCredits, let cap = limits.overage, self[name].hasName(at: now),
+            if takesCredits, let cap = limits.overage,
                 period.isFixed || self[name].windows[period.counter]?.end == window.end
             {
                 tell(name, ofCap: cap, period, as: notice)
@@ -152,6 +152,8 @@ extension Model {
         guard cap > old?.cap ?? -1 else { return }
         var notice: Notice = blank
         notice.cap = cap
+        // A notice needs the key's name, which a refusal need not store.
+        if !self[name].hasName(at: now) { (notice.isCertain, notice.isOptional) = (false, true) }
         func isOfWindow(_ other: Notice) -> Bool { other.per == blank.per && other.end == blank.end }
         // A higher cap may have had its notice.
         if self[name].notices.contains(where: { $0.isOptional && isOfWindow($0) && $0.cap ?? -1 > cap }) {

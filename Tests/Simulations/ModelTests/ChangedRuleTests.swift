@@ -15,6 +15,16 @@ struct ChangedRuleTests {
         #expect(run.disagreement == nil)
     }
 
+    @Test func aCostThatFitsTheNextWindowIsToldToWaitAlthoughOverageWasForgiven() {
+        var rule = Model.Rule("r", quotas: monthly(1))
+        rule.overage = 15
+        let run = ModelRun(rule)
+        run.take(10)
+        rule.quotas = monthly(5)
+        run.call(.put(rule))
+        #expect(run.take(20).status == .refused && run.take(21).status == .neverPasses && run.disagreement == nil)
+    }
+
     @Test func theUndoOfAReservationFromBeforeTheJournalHasItsID() {
         var rule = Model.Rule("r", quotas: monthly(100))
         let run = ModelRun(rule)

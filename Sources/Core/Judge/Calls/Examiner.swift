@@ -58,6 +58,7 @@ package struct Examiner {
         }
         ruling.answer.result = weigh(request, against: quotas, answer: &ruling.answer)
         weighRate(of: request, isBilled: permit.isBilled, cost: rateCost ?? (request.cost, 0), account, ruling: &ruling)
+        if ruling.answer.admitted == 0, quotas.hasForgiven { ruling.addParticulars(refusing: request.cost) }
         if rule.lends, quotas.mayLend, account.setting.journalRoom == .forAll {
             ruling.answer.lent = loan(for: request, room: quotas.room, account, ruling)
         }

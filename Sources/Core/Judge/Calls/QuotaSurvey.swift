@@ -18,6 +18,8 @@ struct QuotaSurvey {
     private(set) var waitsForLoans: Bool = false
     /// Whether no window slides, or has credits, overage or exempt tokens.
     private(set) var isOrdinary: Bool = true
+    /// Whether a higher limit has forgiven overage that still counts against a cap.
+    private(set) var hasForgiven: Bool = false
     private(set) var lacksCounter: Bool = false
     /// Whether a counter is from a time when keys had no names.
     private(set) var isUnnamed: Bool = false
@@ -46,6 +48,7 @@ struct QuotaSurvey {
         if window.terms.overage != nil || window.terms.isFree { mayLend = false }
         if window.terms.credits != nil || window.slide != nil { isOrdinary = false }
         if window.terms.overage != nil || window.exempt > 0 && window.limit != nil { isOrdinary = false }
+        if window.terms.overage != nil, window.forgiven > 0 { hasForgiven = true }
         if window.stored == nil { lacksCounter = true }
         if window.stored?.stamp == 0 { isUnnamed = true }
     }

@@ -67,8 +67,8 @@ package struct Ruling: Sendable {
     }
 
     /// Tells the holder of credits and sliding windows. The counter that credits pay for comes first.
-    mutating func addParticulars() {
-        answer.particulars = windows.compactMap(\.particulars)
+    mutating func addParticulars(refusing cost: Int64? = nil) {
+        answer.particulars = windows.compactMap { $0.particulars(refusing: cost) }
         let payer: UInt64? = windows.first { $0.terms.credits ?? 0 > 0 }?.terms.period?.counter
         if let at = answer.counters.firstIndex(where: { $0 == payer }), at > 0 { answer.counters.swapAt(0, at) }
     }

@@ -72,11 +72,17 @@ package struct Window: Sendable {
             length: terms.period?.length ?? max(0, counter.end - counter.start), unit: terms.period?.unit)
     }
 
-    package var particulars: AccountAnswer.Particulars? {
+    package var particulars: AccountAnswer.Particulars? { particulars(refusing: nil) }
+
+    func particulars(refusing refusedCost: Int64?) -> AccountAnswer.Particulars? {
         guard let tokens = terms.tokens else { return nil }
         var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: terms.options.contains(.countsRefused))
         (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide?.usage)
         (known.exempt, known.overage) = (exempt, overageStanding)
+        // The caller must not conclude that such a cost can never pass: the next window has the whole cap.
+        if let cap = terms.overage, forgiven > 0, let refusedCost, refusedCost > cap - forgiven {
+            known.overage = Overage(used: (Amount(overage) + forgiven).value, allowed: cap)
+        }
         return known
     }
 
