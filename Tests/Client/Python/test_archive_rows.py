@@ -147,6 +147,28 @@ def test_random_stories_come_back_row_by_row(cluster, period):
     cluster.lose_and_repair()
 
 
+@pytest.mark.parametrize("lost", ["seats", "grant"])
+def test_a_second_replay_leaves_the_overage_that_has_arisen_since(cluster, lost):
+    cluster.put("api", rule("year"))
+    cluster.change("ann", plan="pro")
+    cluster.use("ann", 1500)
+    cluster.change("ann", quota="5000/year")
+    cluster.nodes.back_up("backup")
+    if lost == "seats":
+        cluster.change("ann", quota=None)
+        cluster.change("ann", quota="5000/year")
+    else:
+        cluster.limiter.grant("api", "ann", 300)
+    cluster.archive.copy()
+    cluster.nodes.restore("backup")
+    cluster.archive.replay()
+    cluster.change("ann", quota=None)
+    cluster.archive.copy()
+    cluster.archive.verify()
+    cluster.archive.replay()
+    assert cluster.figures("ann") == [("pro", 1500, 1000, 500) if lost == "seats" else ("pro", 1500, 1300, 200)]
+
+
 def test_a_trial_that_the_restored_node_ends_again_gives_way_to_the_lost_upgrade(cluster):
     cluster.put("api", rule("720h"))
     cluster.change("ann", plan="trial")

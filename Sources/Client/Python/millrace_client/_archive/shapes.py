@@ -73,6 +73,7 @@ class Shapes:
         """For the rows that have the tokens, credits and limit of before, but other overage.
 
         That is left of the overage that a limit has forgiven or taken back, if the key has since left the plan.
+        A window whose overage has changed since the restore cannot be compared.
         """
         present = _totals(self._present)
         runs: defaultdict[float | None, list[Entry]] = defaultdict(list)
@@ -81,7 +82,8 @@ class Shapes:
         # A second backup may be from before the first restore, or from after its repair.
         first, *others = [*runs.values()] or [[]]
         versions = [(_totals(lines), _latest(lines)) for lines in (first, self._lost, *others)]
-        for window in dict.fromkeys(window for window, _ in self._as_lost):
+        changed = {line.window for line in self._present if line.overage and not self._is_repair(line)}
+        for window in dict.fromkeys(window for window, _ in self._as_lost if window not in changed):
             now = present[window]
             for totals, shapes in versions:
                 limits = {plan: shape.limit for (own, plan), shape in shapes.items() if own == window}
