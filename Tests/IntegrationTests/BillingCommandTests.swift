@@ -83,6 +83,31 @@ extension SystemTests {
             }
         }
 
+        @Test func aLoadedRowKeepsTheOverageThatALaterRowHasCaused() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let limits: String =
+                    #""quota":"1/720h","plans":{"pro":{"quota":"2000/720h","overage":"unlimited"},"#
+                    + #""max":{"quota":"5000/720h","overage":"unlimited"}}"#
+                try cluster.apply(#"{"rules":[{"name":"api",\#(limits)},{"name":"new",\#(limits)}]}"#)
+                let desk = CommandDesk(cluster: cluster)
+                for (key, plan, cost) in [
+                    ("ann", "max", 3_000), ("ann", "pro", 500), ("ann", "max", 1),
+                    ("bob", "pro", 1_000), ("bob", "max", 4_500), ("bob", "pro", 100),
+                ] {
+                    try desk.run("key plan api \(key) \(plan)")
+                    try desk.spend(cost, of: key)
+                }
+                let file: String = try cluster.folder.write("export.csv", desk.run("usage api"))
+                for _ in 0..<2 {
+                    try desk.run("key load new \(file)")
+                    let rows: [UsageRow] = try desk.read("usage new", as: CommandDesk.Listed.self).usage ?? []
+                    #expect(
+                        rows.map { "\($0.key) \($0.plan ?? "") \($0.used) \($0.overage)" }.sorted()
+                            == ["ann max 3001 0", "ann pro 500 500", "bob max 4500 500", "bob pro 1100 100"])
+                }
+            }
+        }
+
         @Test func aLoadedExportKeepsWhatHasPaidForItsRows() throws {
             try ClusterHarness.run(nodes: 1) { cluster in
                 let limits: String = #""quota":"1000/720h","overage":"unlimited""#

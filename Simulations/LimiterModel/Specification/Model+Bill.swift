@@ -85,11 +85,14 @@ extension Model {
                 rows[last].included -= back
                 rows[last].overage += back
             }
-            // A grant pays for good.
+            // A grant pays for good, also if the quota has paid for more than it has now.
             rows[last].limit = limit
             if limit != nil {
-                let rest: Int = grant - pay(\.overage, ofRow: last)
-                rows[last].forgiven -= max(0, min(rest, rows[last].forgiven))
+                let rest: Int = max(0, grant - pay(\.overage, ofRow: last))
+                let paid: Int = min(rest, rows[last].overage)
+                rows[last].overage -= paid
+                rows[last].included += paid
+                rows[last].forgiven -= min(rest - paid, rows[last].forgiven)
                 rows[last].trimStretches()
             }
             if returns, total(\.included) > limit ?? .max { rows[last].forgiven = 0 }

@@ -668,6 +668,8 @@ export interface JournalLine {
   /** The row's limit afterwards, and what a grant has added to it. */
   limit?: number | null;
   granted?: number;
+  /** The change of the overage that a higher limit has paid for, and that a lower one would bring back. */
+  forgiven?: number;
   /** The window's dates to the nanosecond. The start is there only if it differs from `window`. */
   exactStart?: string;
   windowEnd?: string;

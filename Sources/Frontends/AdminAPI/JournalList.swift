@@ -40,12 +40,14 @@ package struct JournalList: Codable, Equatable, Sendable {
         package var credits: Int64?
         package var creditsAfter: Int64?
         /// The changes of the row's `overage` and `fromCredits`. Lines that version 0.6 has written lack these, and the
-        /// next five.
+        /// next six.
         package var overage: Int64?
         package var fromCredits: Int64?
         /// The row's limit after the line, and what a grant has added to it.
         package var limit: Int64?
         package var granted: Int64?
+        /// The change of the overage that a higher limit has paid for.
+        package var forgiven: Int64?
         /// The window's start to the nanosecond, if that differs from `window`.
         package var exactStart: String?
         package var windowEnd: String?

@@ -169,6 +169,24 @@ def test_a_second_replay_leaves_the_overage_that_has_arisen_since(cluster, lost)
     assert cluster.figures("ann") == [("pro", 1500, 1000, 500) if lost == "seats" else ("pro", 1500, 1300, 200)]
 
 
+def test_a_lower_limit_brings_back_only_the_overage_that_lost_refunds_and_grants_have_left(cluster):
+    cluster.put("api", rule("year"))
+    for key in ("refunded", "granted"):
+        cluster.change(key, plan="pro")
+        cluster.use(key, 1500)
+        cluster.change(key, quota="5000/year")
+    cluster.nodes.back_up("backup")
+    cluster.limiter.refund("api", "refunded", 300)
+    cluster.use("refunded", 300)
+    cluster.limiter.grant("api", "granted", 100)
+    cluster.use("granted", 300)
+    cluster.lose_and_repair()
+    for key in ("refunded", "granted"):
+        cluster.change(key, quota=None)
+    assert cluster.figures("refunded") == [("pro", 1500, 1000, 200)]
+    assert cluster.figures("granted") == [("pro", 1800, 1100, 400)]
+
+
 def test_a_trial_that_the_restored_node_ends_again_gives_way_to_the_lost_upgrade(cluster):
     cluster.put("api", rule("720h"))
     cluster.change("ann", plan="trial")

@@ -77,6 +77,29 @@ struct OverageFollowsLimitTests {
         #expect(log.bill == ["pro 1600 0 500"])
     }
 
+    @Test func aGrantPaysAlsoIfTheLimitHasFallenBelowTheUsage() {
+        let log = customer()
+        log.edit(.quotas([quota(5_000)]))
+        log.take(4_000)
+        log.edit(.quotas([quota(3_000)]))
+        log.take(500)
+        log.edit(.grant(300))
+        #expect(log.bill == ["pro 4500 0 200"])
+        log.take(100)
+        #expect(log.bill == ["pro 4600 0 300"])
+    }
+
+    @Test func aLineSaysWhatItHasTakenOffTheForgivenOverage() {
+        let log = customer()
+        log.take(1_500)
+        log.edit(.quotas([quota(5_000)]))
+        log.edit(.refund(300))
+        log.edit(.grant(50))
+        let lines: [JournalLine] = log.journal().entries.map(\.line).filter { $0.figures?.row?.forgiven ?? 0 != 0 }
+        #expect(lines.map(\.kind) == [.limit, .refund, .grant])
+        #expect(lines.map(\.figures?.row?.forgiven) == [500, -300, -50])
+    }
+
     @Test func aGrantPaysForGoodAndSoFreesTheCap() {
         let log = customer(of: Self.saas(overage: 500))
         log.take(1_500)

@@ -24,8 +24,11 @@ struct PlanRowsTests {
         #expect(
             KeyTable.json(table.rows[...])
                 == #"{"keys":{"a":[{"used":{"month":0,"day":0}},"#
-                + #"{"plan":"pro","used":{"month":5000},"overage":{"month":400}},"#
-                + #"{"plan":"staff","used":{"month":5030,"day":4},"overage":{"month":400,"day":0}},"#
+                + #"{"plan":"pro","used":{"month":4600},"overage":{"month":0}},"#
+                + #"{"plan":"staff","used":{"month":4630,"day":4},"overage":{"month":0,"day":0}},"#
+                + #"{"plan":"free","used":{"month":4637,"day":11},"overage":{"month":0,"day":0}},"#
+                + #"{"plan":"pro","used":{"month":5037},"overage":{"month":400}},"#
+                + #"{"plan":"staff","used":{"month":5037,"day":11},"overage":{"month":400,"day":0}},"#
                 + #"{"plan":"free","used":{"month":5037,"day":11},"overage":{"month":400,"day":0}}]}}"#)
         #expect(Set(table.firstOfPlans.map(\.plan)) == ["pro", "staff", "free"] && table.columns.others.isEmpty)
     }
@@ -35,7 +38,7 @@ struct PlanRowsTests {
         let steps: [[Set<KeyRequest.Action>]] = try orders.map { rows in
             try table([Self.heading] + rows).rows[0].steps.map { Set($0) }
         }
-        #expect(steps[0].count == 4 && Set(steps).count == 1)
+        #expect(steps[0].count == 7 && Set(steps).count == 1)
     }
 
     @Test func theCalendarComesFirstAndOtherTermsLast() throws {

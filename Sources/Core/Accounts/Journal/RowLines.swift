@@ -97,5 +97,6 @@ extension JournalLine.Figures {
         row?.overage = 0
         row?.fromCredits = 0
         row?.granted = 0
+        row?.forgiven = 0
     }
 }

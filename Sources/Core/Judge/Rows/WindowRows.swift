@@ -127,12 +127,17 @@ package struct WindowRows: Equatable, Sendable {
         all[i].forgiven += forgiven - takenBack
     }
 
-    /// Nothing takes a grant back. So it pays for good, and a cap no longer counts those tokens.
+    /// Nothing takes a grant back. So it pays for good, and a cap no longer counts those tokens. It pays also if a
+    /// lower limit has left the quota without room.
     private mutating func add(grant: Int64, makingLimit limit: Int64?) {
         let (i, overage): (Int, Int64) = (all.count - 1, last.overage)
         all[i].limit = limit
         _ = settle(row: i, credits: 0)
-        all[i].forgiven -= max(0, min(last.forgiven, grant - (overage - last.overage)))
+        let rest: Int64 = max(0, grant - (overage - last.overage))
+        let paid: Int64 = min(rest, last.overage)
+        all[i].overage -= paid
+        all[i].included += paid
+        all[i].forgiven -= min(last.forgiven, rest - paid)
         all[i].marks.trim(to: last.level)
     }
 

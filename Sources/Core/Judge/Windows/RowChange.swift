@@ -62,7 +62,10 @@ private struct RecordedWindow {
         change.tokens = new.used - before.used
         change.row.overage = new.overage - before.overage
         change.row.fromCredits = new.fromCredits - before.fromCredits
-        guard change.tokens == 0, change.row.overage == 0, change.row.fromCredits == 0 else { return change }
+        change.row.forgiven = new.forgiven - before.forgiven
+        guard change.tokens == 0, change.row.overage == 0, change.row.fromCredits == 0, change.row.forgiven == 0 else {
+            return change
+        }
         guard let old, new.used > 0 else { return nil }
         change.subject = old.billed.end == billed.end ? .limit : .window
         return RowChange(.usage, of: before, in: old).row == change.row ? nil : change
@@ -169,7 +172,9 @@ package struct RowComparison {
         var followed: RecordedWindow = old
         let granted: Int64 = max(0, new.billed.granted - old.billed.granted)
         followed.rows.follow(new.billed.plan, limit: new.rows.last.limit.map { max(0, $0 - granted) }, at: now.time)
-        guard followed.rows.overage != old.rows.overage else { return [] }
+        guard followed.rows.overage != old.rows.overage || followed.rows.forgiven != old.rows.forgiven else {
+            return []
+        }
         var changes: [RowChange] = followed.changes(since: old)
         for i in changes.indices { changes[i].subject = .limit }
         old = followed

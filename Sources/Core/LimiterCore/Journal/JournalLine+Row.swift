@@ -15,6 +15,8 @@ extension JournalLine {
         public var fromCredits: Int64 = 0
         /// The tokens that a grant has added to the limit. A replay takes a repeated grant back with a negative number.
         public var granted: Int64 = 0
+        /// The change of the tokens that were overage until the limit rose, and that a lower limit would take back.
+        public var forgiven: Int64 = 0
 
         public init(start: Int64, end: Int64, limit: Int64?) {
             self.start = start
@@ -36,14 +38,14 @@ extension JournalLine.Row {
 
     private static let second: Int64 = 1_000_000_000
     /// The size of its encoding at most.
-    static let maximumBytes: Int = 72
+    static let maximumBytes: Int = 80
 
     /// `window` is the start that the line shows. Usually it is the exact one, which then takes no bytes.
     func encode(into writer: inout ByteWriter, window: Int64) {
         var parts: Parts = []
         if start != window || end < start || (end &- start) % Self.second != 0 { parts.insert(.fractions) }
         if leftAt != nil { parts.insert(.leftAt) }
-        if overage != 0 || fromCredits != 0 || granted != 0 { parts.insert(.changes) }
+        if overage != 0 || fromCredits != 0 || granted != 0 || forgiven != 0 { parts.insert(.changes) }
         writer.write(parts.rawValue)
         if parts.contains(.fractions) {
             writer.write(start)
@@ -54,10 +56,12 @@ extension JournalLine.Row {
         writer.write(varying: limit.map { $0 + 1 } ?? 0)
         if let leftAt { writer.write(leftAt) }
         guard parts.contains(.changes) else { return }
-        writer.write(UInt8(overage < 0 ? 1 : 0) | (fromCredits < 0 ? 2 : 0) | (granted < 0 ? 4 : 0))
+        let signs: UInt8 = (overage < 0 ? 1 : 0) | (fromCredits < 0 ? 2 : 0)
+        writer.write(signs | (granted < 0 ? 4 : 0) | (forgiven < 0 ? 8 : 0))
         writer.write(varying: abs(overage))
         writer.write(varying: abs(fromCredits))
         writer.write(varying: abs(granted))
+        writer.write(varying: abs(forgiven))
     }
 
     init(from reader: inout ByteReader, window: Int64) throws(DecodingFailure) {
@@ -76,5 +80,6 @@ extension JournalLine.Row {
         overage = try reader.readVarying() * (signs & 1 == 0 ? 1 : -1)
         fromCredits = try reader.readVarying() * (signs & 2 == 0 ? 1 : -1)
         granted = try reader.readVarying() * (signs & 4 == 0 ? 1 : -1)
+        forgiven = try reader.readVarying() * (signs & 8 == 0 ? 1 : -1)
     }
 }

@@ -69,6 +69,7 @@ struct JournalJSON: ~Copyable {
         text.add(#","fromCredits":"#, row.fromCredits)
         if let limit = row.limit { text.add(#","limit":"#, limit) } else { text.add(#","limit":null"#) }
         if row.granted != 0 { text.add(#","granted":"#, row.granted) }
+        if row.forgiven != 0 { text.add(#","forgiven":"#, row.forgiven) }
         if row.start != window { add(#","exactStart":""#, exactly: row.start) }
         add(#","windowEnd":""#, exactly: row.end)
         if let time = row.leftAt { add(#","leftAt":""#, exactly: time) }

@@ -45,6 +45,9 @@ struct ExportedKey {
     ///
     /// A node sets a window's totals, and bills what they add under the key's plan. So the key goes through its plans
     /// again. It begins at 0, so that a second load has the same result.
+    ///
+    /// A plan's overage may be due to what a plan with a later row has used. A quota that still has room would pay for
+    /// it. So if an earlier plan has overage, all other tokens are set first, and the key goes through its plans twice.
     func addEarlierUsage(to row: inout KeyTable.Row, hasPlans: Bool) throws(CSVReader.Fault) {
         var plans: [KeyTable.Row] = []
         for past in earlier {
@@ -65,6 +68,7 @@ struct ExportedKey {
                     line: past.line, message: "the same key has another usage in line \(other): keep one")
             }
         }
+        let hasEarlierOverage: Bool = hasPlans && plans.contains { $0.actions.withoutOverage != $0.actions }
         var totals: [Total: Int64] = [:]
         var steps: [[KeyRequest.Action]] = [[]]
         func add(_ tokens: Int64, to total: Total) -> Int64 {
@@ -86,10 +90,42 @@ struct ExportedKey {
             for case .used(_, let period) in plan.actions where totals[Total(period: period)] == nil {
                 steps[0].append(.used(0, per: period))
             }
-            steps.append(summed(plan.actions))
+            steps.append(summed(hasEarlierOverage ? plan.actions.withoutOverage : plan.actions))
         }
-        row.actions = summed(row.actions)
+        if hasEarlierOverage {
+            steps.append(summed([.plan(row.plan)] + row.actions.filter(\.setsUsage).withoutOverage))
+            for plan in plans { steps.append(summed(plan.actions.withOnlyOverage)) }
+        }
+        row.actions = summed(hasEarlierOverage ? row.actions.withOnlyOverage : row.actions)
         if hasPlans, !plans.isEmpty { row.earlierSteps = steps }
+    }
+}
+
+/// The usage that these actions set, in two parts. Other actions stay in both.
+extension [KeyRequest.Action] {
+    fileprivate var withoutOverage: Self {
+        map { action in
+            switch action {
+            case .used(let tokens, let period): .used(tokens - overage(per: period), per: period)
+            case .paid(_, .overage, let period): .paid(0, by: .overage, per: period)
+            default: action
+            }
+        }
+    }
+
+    fileprivate var withOnlyOverage: Self {
+        map { action in
+            switch action {
+            case .used(_, let period): .used(overage(per: period), per: period)
+            case .paid(_, .credits, let period): .paid(0, by: .credits, per: period)
+            default: action
+            }
+        }
+    }
+
+    private func overage(per period: Period?) -> Int64 {
+        for case .paid(let tokens, .overage, period) in self { return tokens }
+        return 0
     }
 }
 

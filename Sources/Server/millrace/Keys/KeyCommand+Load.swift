@@ -53,6 +53,7 @@ extension KeyCommand {
                 - If you have changed 'used', empty 'overage' too. It then follows from the quota.
                 - An export has no planned ends, own quotas, balances of credits, caps, start days or time zones: add \
                 those columns. Give grants again.
+                - Overage that a higher quota has paid for does not come back if you lower the loaded key's quota.
                 - The plans are stored. If your requests name them, load the keys once more, with an empty 'plan'.
                 - A window may end at another time than in the export. --dry-run warns of that.
                 """)

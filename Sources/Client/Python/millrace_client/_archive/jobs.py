@@ -136,6 +136,7 @@ def negated(line: Entry) -> Entry:
         overage=line.overage and -line.overage,
         from_credits=-line.from_credits,
         granted=-line.granted,
+        forgiven=-line.forgiven,
     )
 
 

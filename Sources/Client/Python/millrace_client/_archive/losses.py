@@ -45,6 +45,7 @@ class Correction(NamedTuple):
     tokens: int = 0
     credits: int = 0
     overage: int = 0
+    """With what a higher limit has forgiven. The cluster works that part out from the limit."""
     from_credits: int = 0
     granted: int = 0
 
@@ -53,7 +54,7 @@ class Correction(NamedTuple):
             shape=None if line.overage is None else self.shape,
             tokens=self.tokens + line.tokens,
             credits=self.credits + line.credits,
-            overage=self.overage + (line.overage or 0),
+            overage=self.overage + (line.overage or 0) + line.forgiven,
             from_credits=self.from_credits + line.from_credits,
             granted=self.granted + line.granted,
         )

@@ -48,7 +48,7 @@ def load_outbox(source: Source, scratch: Scratch, state: State, *, accepts_gaps:
 def _row(line: Line, position: int) -> Row:
     get = line.get
     key, call, window = get("key"), get("id"), get("window")
-    overage, from_credits, granted, *shape = tables.row_values(line)
+    overage, from_credits, granted, forgiven, *shape = tables.row_values(line)
     return (
         *(get("rule"), key and stored(key), position, seconds(line["at"]), line["kind"], window and seconds(window)),
         *(
@@ -61,6 +61,6 @@ def _row(line: Line, position: int) -> Row:
             (line["plan"] or "") if "plan" in line else None,
             json.dumps(line["terms"]) if "terms" in line else None,
         ),
-        *(overage, from_credits or 0, granted or 0, *shape),
+        *(overage, from_credits or 0, granted or 0, forgiven or 0, *shape),
         *(line["number"], get("reason"), get("erased", False), False),
     )

@@ -123,7 +123,7 @@ def _rows_query(state: State) -> str:
     later = {name: name if state.version >= since else "NULL::text" for name, since in tables.LATER_COLUMNS.items()}
     later |= {name: name if state.version >= tables.ROW_VERSION else "NULL::bigint" for name in tables.ROW_COLUMNS}
     of_row = ", ".join(
-        f"coalesce({later[name]}, 0)" if name in ("from_credits", "granted") else later[name]
+        f"coalesce({later[name]}, 0)" if name in ("from_credits", "granted", "forgiven") else later[name]
         for name in tables.ROW_COLUMNS
     )
     detail = f"{later['terms']}::text, {later['fingerprint']}, CASE WHEN lost_at IS NOT NULL THEN labels::text END"

@@ -99,8 +99,8 @@ GROUP BY rule, key, window_start, job, plan HAVING bool_or(lost_at IS NULL);
 """
 _AMENDMENTS = "ALTER TABLE millrace_archive ADD amendments jsonb NOT NULL DEFAULT '[]'"
 _OVERAGE = f"""
-ALTER TABLE millrace_journal ADD overage bigint, ADD from_credits bigint, ADD granted bigint, ADD row_limit bigint,
-    ADD start_ns bigint, ADD end_ns bigint, ADD left_ns bigint;
+ALTER TABLE millrace_journal ADD overage bigint, ADD from_credits bigint, ADD granted bigint, ADD forgiven bigint,
+    ADD row_limit bigint, ADD start_ns bigint, ADD end_ns bigint, ADD left_ns bigint;
 -- A change of a row's dates or limit is an item only if it has changed the overage.
 CREATE OR REPLACE VIEW millrace_items AS
 SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS job, min(at) AS at,

@@ -37,6 +37,7 @@ class Entry(NamedTuple):
     """The change of the row's overage. Lines of release 0.6.0 and before lack it, and the fields below."""
     from_credits: int = 0
     granted: int = 0
+    forgiven: int = 0
     limit: int | None = None
     start_ns: int | None = None
     end_ns: int | None = None

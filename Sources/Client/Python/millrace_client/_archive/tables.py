@@ -18,7 +18,7 @@ COLUMNS = (
 """Those of release 0.5.0 that a checksum covers."""
 LATER_COLUMNS = {"plan": 3, "terms": 4, "fingerprint": 4}
 """The others, each with the version that has added it."""
-ROW_COLUMNS = ("overage", "from_credits", "granted", "row_limit", "start_ns", "end_ns", "left_ns")
+ROW_COLUMNS = ("overage", "from_credits", "granted", "forgiven", "row_limit", "start_ns", "end_ns", "left_ns")
 """What a line says of its row in the export. They share one hash."""
 ROW_VERSION = 7
 
@@ -107,7 +107,7 @@ def row_values(line: Line) -> tuple[int | None, ...]:
         return (None,) * len(ROW_COLUMNS)
     start, end = nanoseconds(line.get("exactStart") or line["window"]), nanoseconds(line["windowEnd"])
     left = nanoseconds(line["leftAt"]) if "leftAt" in line else None
-    return line["overage"], line["fromCredits"], line.get("granted"), line["limit"], start, end, left
+    return line["overage"], line["fromCredits"], line.get("granted"), line.get("forgiven"), line["limit"], start, end, left
 
 
 def with_gap(lines: list[Line], *, last_number: int, missed: bool) -> list[Line]:
