@@ -341,7 +341,7 @@ def test_an_archive_of_release_0_5_0_opens_whole(database, mock):
 
     journal.readers["default"] = 7
     assert Archive(database, mock.addresses).copy("--acknowledge-after", "0") == "copied 0 lines\n"
-    assert as_owner.select("*") == [(*row, *10 * [None]) for row in rows]
+    assert as_owner.select("*") == [(*row, *11 * [None]) for row in rows]
     assert (as_owner.verify(code=1), journal.readers) == (before, {as_owner.reader(): 7})
     access = [readable(database, role) for role in (owner, anonymous, analyst)]
     assert access == [RELATIONS, [], ["millrace_journal"]]
