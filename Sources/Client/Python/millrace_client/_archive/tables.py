@@ -107,7 +107,8 @@ def row_values(line: Line) -> tuple[int | None, ...]:
         return (None,) * len(ROW_COLUMNS)
     start, end = nanoseconds(line.get("exactStart") or line["window"]), nanoseconds(line["windowEnd"])
     left = nanoseconds(line["leftAt"]) if "leftAt" in line else None
-    return line["overage"], line["fromCredits"], line.get("granted"), line.get("forgiven"), line["limit"], start, end, left
+    changes = line["overage"], line["fromCredits"], line.get("granted"), line.get("forgiven")
+    return *changes, line["limit"], start, end, left
 
 
 def with_gap(lines: list[Line], *, last_number: int, missed: bool) -> list[Line]:
