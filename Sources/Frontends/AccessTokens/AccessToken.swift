@@ -9,6 +9,8 @@ public struct AccessToken: Hashable, Sendable {
     /// The token's name, as shown in the rule history.
     public let name: String
     public let scopes: [Scope]
+    /// The rules under which it may ask for decisions. Each call looks at this.
+    public let decides: RuleReach
     let hash: [UInt8]
 
     /// The length of the random part of a secret, in bytes.
@@ -20,6 +22,7 @@ public struct AccessToken: Hashable, Sendable {
         self.name = name
         self.hash = hash
         self.scopes = scopes
+        decides = AccessToken.reach(of: [.decide], among: scopes)
     }
 
     /// The token with this secret.
@@ -40,7 +43,22 @@ public struct AccessToken: Hashable, Sendable {
 
     /// Whether the token may see the state of a rule's keys. A decision tells as much, and so does a change.
     public func allowsShowingKeys(ofRule rule: String) -> Bool {
-        allows(.read) || allows(.decide) || allows(.keys(prefix: rule))
+        allows(.read(prefix: rule)) || allows(.decide(prefix: rule)) || allows(.keys(prefix: rule))
+    }
+
+    /// The rules for which it has a scope of one of these kinds, whose own prefixes do not matter.
+    public func reach(of kinds: Scope...) -> RuleReach { AccessToken.reach(of: kinds, among: scopes) }
+
+    /// The rules for which it has any scope. Only their names may appear in an answer.
+    public var knownRules: RuleReach { RuleReach(prefixes: scopes.map(\.prefix)) }
+
+    /// Says that it lacks a scope, for protocols whose errors are one line.
+    public func refusal(lacking scope: Scope) -> String {
+        "the token '\(name)' does not have the scope '\(scope.nameable)'"
+    }
+
+    private static func reach(of kinds: [Scope], among scopes: [Scope]) -> RuleReach {
+        RuleReach(prefixes: scopes.filter { kinds.contains(where: $0.includesKind) }.map(\.prefix))
     }
 
     static func hash(_ secret: some Collection<UInt8>) -> [UInt8] { Array(SHA256.hash(data: Array(secret))) }

@@ -25,45 +25,58 @@ struct Caller: Sendable {
     /// Throws unless the caller has this scope.
     func need(_ scope: Scope) throws(Problem) {
         guard let token, !token.allows(scope) else { return }
-        throw Caller.refusal(of: token, needed: "\(scope)")
+        throw Caller.refusal(of: token, needed: scope)
     }
 
-    /// Throws unless the caller may change some rules. Which ones is only known when the request has been read.
-    func needSomeRules() throws(Problem) {
-        let canChangeRules = token?.scopes.contains { if case .rules = $0 { true } else { $0 == .admin } } ?? true
-        if let token, !canChangeRules { throw Caller.refusal(of: token, needed: "rules:") }
+    /// Throws unless the caller has this scope for some rules. Which ones it needs is only known later.
+    func needSome(_ scope: Scope) throws(Problem) {
+        if token?.reach(of: scope).isEmpty == true { try need(scope) }
+    }
+
+    /// The rules whose traffic, events and metrics the caller may see.
+    var reads: RuleReach { token?.reach(of: .read) ?? .all }
+
+    /// The rules that the caller may list, read and try, and whose history it may see.
+    var seesRules: RuleReach { token?.reach(of: .read, .rules(prefix: "")) ?? .all }
+
+    /// The rules whose names an error may suggest.
+    var knownRules: RuleReach { token?.knownRules ?? .all }
+
+    /// Throws unless ``seesRules`` has the rules whose names begin so.
+    func needToSee(rule: String) throws(Problem) {
+        if !seesRules.includes(rule) { try need(.read(prefix: rule)) }
+    }
+
+    /// Throws unless ``seesRules`` has any.
+    func needToSeeSomeRules() throws(Problem) {
+        if seesRules.isEmpty { try need(.read) }
     }
 
     /// Throws unless the caller may see the state of a rule's keys.
     func needToSeeKeys(ofRule rule: String) throws(Problem) {
-        if token?.allowsShowingKeys(ofRule: rule) == false { try need(.read) }
+        if token?.allowsShowingKeys(ofRule: rule) == false { try need(.read(prefix: rule)) }
     }
 
     /// Whether the caller may list the keys of a rule, and see who has changed them.
     func seesKeyChanges(ofRule rule: String) -> Bool {
-        token.map { $0.allows(.read) || $0.allows(.keys(prefix: rule)) } ?? true
+        token.map { $0.allows(.read(prefix: rule)) || $0.allows(.keys(prefix: rule)) } ?? true
     }
 
     /// Throws unless that is so for this rule.
     func needToListKeys(ofRule rule: String) throws(Problem) {
-        if !seesKeyChanges(ofRule: rule) { try need(.read) }
+        if !seesKeyChanges(ofRule: rule) { try need(.read(prefix: rule)) }
     }
 
     /// Throws unless the caller may change the keys of some rules. Which ones is only known from the request's body.
-    func needSomeKeys() throws(Problem) {
-        if !hasScopeForKeys { try need(.keys(prefix: "")) }
-    }
+    func needSomeKeys() throws(Problem) { try needSome(.keys(prefix: "")) }
 
     /// Throws unless the caller may list the keys of some rules.
     func needSomeKeyChanges() throws(Problem) {
-        if !hasScopeForKeys { try need(.read) }
+        if token?.reach(of: .read, .keys(prefix: "")).isEmpty == true { try need(.read) }
     }
 
-    private var hasScopeForKeys: Bool { token?.scopes.contains { if case .keys = $0 { true } else { false } } ?? true }
-
-    private static func refusal(of token: AccessToken, needed: String) -> Problem {
-        // A prefix may come from the request's path. If it is not a name, only a scope without one would do.
-        let scope: String = Scope(needed) != nil ? needed : String(needed.prefix { $0 != ":" }) + ":"
+    private static func refusal(of token: AccessToken, needed: Scope) -> Problem {
+        let scope: Scope = needed.nameable
         let scopes = token.scopes.map(\.description).joined(separator: " ")
         return Problem(
             status: .forbidden, name: "missing-scope", title: "The token does not allow this",

@@ -227,7 +227,7 @@ struct Router: Sendable {
         case .post: try checkContentType(head)
         default: break
         }
-        try caller.needSomeRules()
+        try caller.needSome(.rules(prefix: ""))
         let force: Bool = try AdminRoutes.isForced(target.query)
         return try await admin.applyFile(head, try await body(AdminRoutes.maximumBytes), by: caller, force: force)
     }
