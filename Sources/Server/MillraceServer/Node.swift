@@ -33,6 +33,7 @@ public final class Node: Service {
     let stopping: Mutex<StopDelay>
     /// What all ports for applications share.
     let budget: BufferBudget
+    let rejectedCalls: RejectedCalls
     let files: NodeFiles
     let reloadRequests = ReloadRequests()
     /// Reached when the node first decides by the rules that it is to start with. With a rules file, that is when the
@@ -122,6 +123,7 @@ public final class Node: Service {
         stopping = Mutex(StopDelay(chosen: options.stopDelay))
         let limits = ConnectionLimits(files: options.maximumFiles)
         budget = BufferBudget(maximumConnections: limits.applications, maximumRefusals: limits.refusals)
+        rejectedCalls = RejectedCalls(loggingTo: logger)
         self.wal = wal
         self.group = group
         self.logger = logger
