@@ -200,13 +200,17 @@ extension Node: NodeControl {
         return true
     }
 
-    public func apply(parts: [RuleFile.Contents], by author: String, force: Bool) async throws(ControlError) -> UInt64 {
+    public func apply(parts: [RuleFile.Contents], deleting: Leftovers, by author: String, force: Bool)
+        async throws(ControlError) -> UInt64
+    {
         try await renewZones(by: author)
-        return try await ruleChanger.change(changes(applying: parts), by: author, force: force)
+        return try await ruleChanger.change(deleting.changes + changes(applying: parts), by: author, force: force)
     }
 
-    public func losses(applying parts: [RuleFile.Contents]) async throws(ControlError) -> [RuleLoss] {
-        try await ruleChanger.survey(of: changes(applying: parts)).losses
+    public func losses(applying parts: [RuleFile.Contents], deleting: Leftovers) async throws(ControlError)
+        -> [RuleLoss]
+    {
+        try await ruleChanger.survey(of: deleting.changes + changes(applying: parts)).losses
     }
 
     /// Gives the keys' own time zones the offsets of this node's table, which the rules' zones get too.

@@ -58,7 +58,9 @@ final class ScriptedControl: NodeControl {
         }
     }
 
-    func losses(applying parts: [RuleFile.Contents]) async -> [RuleLoss] { state.withLock { $0.losses } }
+    func losses(applying parts: [RuleFile.Contents], deleting: Leftovers) async -> [RuleLoss] {
+        state.withLock { $0.losses }
+    }
 
     private func publish(_ changes: [RuleChange]) throws(ControlError) {
         if let failure = state.withLock({ $0.failure }) { throw failure }
@@ -171,14 +173,16 @@ final class ScriptedControl: NodeControl {
         return isThere
     }
 
-    func apply(parts: [RuleFile.Contents], by author: String, force: Bool = false) async throws(ControlError) -> UInt64
+    func apply(parts: [RuleFile.Contents], deleting: Leftovers, by author: String, force: Bool = false)
+        async throws(ControlError) -> UInt64
     {
         try refuseLosses(unless: force)
         try publish(
-            parts.flatMap { part -> [RuleChange] in
-                guard case .domain(let domain, let rules) = part else { return part.rules.map { .put($0) } }
-                return [.putDomain(domain, rules: rules)]
-            })
+            deleting.rules.map { .delete($0) } + deleting.domains.map { .deleteDomain($0) }
+                + parts.flatMap { part -> [RuleChange] in
+                    guard case .domain(let domain, let rules) = part else { return part.rules.map { .put($0) } }
+                    return [.putDomain(domain, rules: rules)]
+                })
         state.withLock { state in
             for case .domain(let domain, _) in parts {
                 let change = PastDomainChange(

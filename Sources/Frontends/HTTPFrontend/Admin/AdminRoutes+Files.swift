@@ -28,7 +28,9 @@ extension AdminRoutes {
             }
         }
         let version: UInt64
-        do { version = try await control.apply(parts: set.parts, by: caller.name, force: force) } catch {
+        do {
+            version = try await control.apply(parts: set.parts, deleting: Leftovers(), by: caller.name, force: force)
+        } catch {
             throw AdminRoutes.problem(error, for: caller)
         }
         let all: [String] = set.warnings.map(\.description) + (await warnings(aboutMoved: set.rules))

@@ -12,7 +12,9 @@ extension AdminRoutes {
     func dryRun(_ head: HTTPRequest, _ body: ByteBuffer, for caller: Caller) async throws(Problem) -> Response {
         let set: RuleSet = try await ruleSet(head, body, of: caller)
         let losses: [RuleLoss]
-        do { losses = try await control.losses(applying: set.parts) } catch { throw AdminRoutes.problem(error) }
+        do { losses = try await control.losses(applying: set.parts, deleting: Leftovers()) } catch {
+            throw AdminRoutes.problem(error)
+        }
         return AdminRoutes.ok(encoding: LossList(losses: losses.map { LossList.Entry($0, for: caller) }))
     }
 

@@ -34,12 +34,13 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// Deletes a rule. False if there was none with this name.
     func delete(rule name: String, by author: String, force: Bool) async throws(ControlError) -> Bool
 
-    /// Adds or replaces rules, and domains of Envoy's rate limit service: all of them, or none. Returns the index of
-    /// the log entry after its commit.
-    func apply(parts: [RuleFile.Contents], by author: String, force: Bool) async throws(ControlError) -> UInt64
+    /// Adds or replaces rules, and domains of Envoy's rate limit service, and deletes others: all of them, or none.
+    /// Returns the index of the log entry after its commit.
+    func apply(parts: [RuleFile.Contents], deleting: Leftovers, by author: String, force: Bool)
+        async throws(ControlError) -> UInt64
 
     /// What applying these parts would take from keys. Throws if the cluster would refuse them for another reason.
-    func losses(applying parts: [RuleFile.Contents]) async throws(ControlError) -> [RuleLoss]
+    func losses(applying parts: [RuleFile.Contents], deleting: Leftovers) async throws(ControlError) -> [RuleLoss]
 
     /// The domains that this node knows, sorted by name. They may be outdated, like ``rules()``.
     func domains() async -> [Domain]

@@ -109,11 +109,11 @@ struct JournalRoutes: Sendable {
     }
 
     /// Answers `POST /v1/restore/close`.
-    func closeRestore(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {
+    func closeRestore(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
         var rule: String?
         for (name, value) in query {
             guard name == "rule" else { throw AdminRoutes.unknownParameter(name, possible: "'rule'") }
-            rule = try await control.rule(named: value).name
+            rule = try await control.rule(named: value, for: caller).name
         }
         try await make(.closeRestore(rule: rule))
         return AdminRoutes.ok(encoding: ["closed": true])

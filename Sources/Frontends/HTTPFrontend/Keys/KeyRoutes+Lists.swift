@@ -25,7 +25,7 @@ extension KeyRoutes {
         let request = try ListRequest(route, target)
         let page: KeyPage = try await page(of: rule, request, for: caller)
         // Once it has read a page, this node knows the rule as it is now.
-        if request.lacksPeriod { try Self.checkOnePeriod(of: await control.rule(named: rule)) }
+        if request.lacksPeriod { try Self.checkOnePeriod(of: await control.rule(named: rule, for: caller)) }
         try request.checkCompleteness(of: page)
         return try await rendering.run(for: caller) {
             var list = KeyList(page, ofUsage: request.query.usage != nil)
@@ -53,7 +53,7 @@ extension KeyRoutes {
         guard await control.catchUp() else {
             throw .unavailable("this node may have missed changes", remedy: "try again, or at another node")
         }
-        let rule: Rule = try await control.rule(named: name)
+        let rule: Rule = try await control.rule(named: name, for: caller)
         var list = PlanList(plans: [])
         list.usageBy = rule.bookkeeping.usageBy?.name
         let ends: [String?: Int]? = await control.plannedEnds(ofRule: name)

@@ -20,7 +20,11 @@ struct KeyRoutes: Sendable {
         by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
-        if method == .get { try caller.needToSeeKeys(ofRule: rule) } else { try caller.need(.keys(prefix: rule)) }
+        if method == .get {
+            try caller.needToSeeKeys(ofRule: rule)
+        } else {
+            try caller.need(route == .keyReset ? .reset(prefix: rule) : .keys(prefix: rule))
+        }
         try Self.check(key: target.key)
         var request = KeyRequest(rule: rule, items: [])
         request.make(by: id)
@@ -183,7 +187,7 @@ struct KeyRoutes: Sendable {
             let unknown: [KeyRequest] = request.parts.filter { rules.place(ofRule: $0.rule) == nil }
             // The keys of a deleted rule can be erased.
             let blamed: KeyRequest? = unknown.first { $0.items.first?.action != .erase } ?? unknown.first
-            throw await control.unknownRule((blamed ?? request).rule)
+            throw await control.unknownRule((blamed ?? request).rule, for: caller)
         case .refused(let reason): throw Self.refusal(reason)
         case .unavailable(let reason): throw AdminRoutes.problem(ControlError(.unavailable, reason))
         case .unknown where request.isReadOnly:
@@ -229,12 +233,15 @@ extension KeyAnswer {
 
 extension NodeControl {
     /// Throws if this node knows no such rule.
-    func rule(named name: String) async throws(Problem) -> Rule {
-        guard let found = await rules().first(where: { $0.rule.name == name }) else { throw await unknownRule(name) }
+    func rule(named name: String, for caller: Caller) async throws(Problem) -> Rule {
+        guard let found = await rules().first(where: { $0.rule.name == name }) else {
+            throw await unknownRule(name, for: caller)
+        }
         return found.rule
     }
 
-    fileprivate func unknownRule(_ name: String) async -> Problem {
-        .unknownRule(name, near: NearestName.near(name, among: await rules().map(\.rule.name), limit: 5))
+    fileprivate func unknownRule(_ name: String, for caller: Caller) async -> Problem {
+        let known: [String] = await rules().map(\.rule.name).filter(caller.knownRules.includes(_:))
+        return .unknownRule(name, near: NearestName.near(name, among: known, limit: 5))
     }
 }

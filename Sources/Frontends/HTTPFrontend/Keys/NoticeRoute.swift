@@ -36,7 +36,7 @@ struct NoticeRoute: Sendable {
         guard await control.catchUp() else {
             throw .unavailable("this node may have missed notices", remedy: "try again, or at another node")
         }
-        if let rule = question.rule { _ = try await control.rule(named: rule) }
+        if let rule = question.rule { _ = try await control.rule(named: rule, for: identify()) }
         let page: NoticePage = try await poll.page(within: question.wait, client: channel) {
             !$0.isEmpty
         } look: {

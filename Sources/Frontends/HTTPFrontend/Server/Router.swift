@@ -120,7 +120,7 @@ struct Router: Sendable {
             return try await journal.changeSettings(try await body(AcquireBody.maximumBytes))
         case .closeRestore:
             try caller.need(.admin)
-            return try await journal.closeRestore(target.query)
+            return try await journal.closeRestore(target.query, for: caller)
         case .replay:
             try caller.need(.admin)
             return try await journal.replay(

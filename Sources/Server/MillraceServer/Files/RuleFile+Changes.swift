@@ -13,6 +13,11 @@ extension RuleFile.Contents {
     }
 }
 
+extension Leftovers {
+    /// The changes that delete them.
+    var changes: [RuleChange] { rules.map { .delete($0) } + domains.map { .deleteDomain($0) } }
+}
+
 extension Node {
     /// The changes that apply these parts of files, so that each stored domain keeps its way of counting.
     func changes(applying parts: [RuleFile.Contents]) async throws(ControlError) -> [RuleChange] {
