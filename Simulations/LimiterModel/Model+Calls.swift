@@ -315,8 +315,9 @@ extension Model {
             package var end: Double?
             /// The part of `used` that open reservations hold. Nil if the protocol does not say.
             package var reserved: Int?
-            /// The same for its overage, under a plan that allows some, and for what takes nothing of its quota.
+            /// A protocol that says ``reserved`` omits it only under a plan that allows none.
             package var overage: Int?
+            /// What takes nothing of its quota. Nil if the protocol does not say.
             package var exempt: Int?
             /// Whether `used` lacks that part, as in the embedded client.
             package var omitsExempt: Bool = false

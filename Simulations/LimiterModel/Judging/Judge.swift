@@ -350,7 +350,7 @@ extension Model.Answer {
                 ($0.limit, $0.previousUsed) == ($1.limit, $1.previousUsed)
                     && (0...lent).contains($0.used - $1.used + ($0.omitsExempt ? $1.exempt ?? 0 : 0))
                     && isNear($0.end, $1.end) && $0.reserved ?? $1.reserved == $1.reserved
-                    && $0.overage ?? $1.overage == $1.overage
+                    && $0.overage ?? ($0.reserved == nil ? $1.overage : 0) == $1.overage
                     && (0...lent).contains(($0.exempt ?? $1.exempt ?? 0) - ($1.exempt ?? 0))
             }
     }

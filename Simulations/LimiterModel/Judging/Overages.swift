@@ -18,8 +18,6 @@ struct Overages {
     private var looks: [Model.State] = []
 
     mutating func mayHave(_ limits: [Model.Limits]) {
-        // A key's state shows overage only while its plan allows some.
-        if limits.contains(where: { $0.overage ?? 0 == 0 }) { looks.removeAll { limits.map(\.plan).contains($0.plan) } }
         for new in limits.map({ Terms(plan: $0.plan, quotas: $0.quotas) }) where !terms.contains(new) {
             terms.append(new)
         }

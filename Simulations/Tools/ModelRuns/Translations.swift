@@ -137,7 +137,7 @@ extension Model.Answer {
                 var shown = Model.State.Quota(
                     limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed),
                     end: $0.endsAt.map { Double($0) / 1e9 }, reserved: Int($0.reserved))
-                (shown.overage, shown.exempt) = (Int($0.overage?.used ?? 0), Int($0.exempt))
+                (shown.overage, shown.exempt) = ($0.overage.map { Int($0.used) }, Int($0.exempt))
                 return shown
             }
             var shown = Model.State(

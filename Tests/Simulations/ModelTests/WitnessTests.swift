@@ -56,9 +56,7 @@ final class WitnessTests {
                 $0.state = Model.State(plan: nil, blockedUntil: nil, rateRemaining: nil, quotas: [quota])
             }
         }
-        var rule = Model.Rule("r", quotas: monthly(10))
-        rule.overage = Model.unlimited
-        see(.put(rule))
+        see(.put(Model.Rule("r", quotas: monthly(10))))
         #expect(set(quota: 30, showing: 15) == nil && set(quota: 50, showing: 0) == nil)
         #expect(set(quota: 30, showing: 15) == nil)
         #expect(set(quota: 30, showing: 0) != nil)
