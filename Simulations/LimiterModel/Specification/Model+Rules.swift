@@ -132,6 +132,8 @@ extension Model {
         var quotas: [Quota] = []
         /// What it may use after its longest quota and its credits.
         var overage: Int?
+        /// Whether its keys buy credits if their quota is 0. A range of addresses buys none.
+        var sellsCredits: Bool = true
         /// The periods of all plans, with the tokens of those that this one has.
         var periods: [(period: Period, tokens: Int?)] = []
 
@@ -224,7 +226,9 @@ extension Model {
                 ? [per, longest ?? per].max { $0.length < $1.length }
                 : allQuotas.first { $0.period.counter == per }?.period
             let days: Double = keepWindows != nil || per.length < 86_400 ? 0 : per.length < 7 * 86_400 ? 40 : 400
-            return like.map { max(days * 86_400, keepWindows == nil ? $0.briefTime : Double(keepWindows!) * $0.length) }
+            return like.map {
+                max(days * 86_400, keepWindows == nil ? $0.briefTime : Double(max(1, keepWindows!)) * $0.length)
+            }
         }
 
         /// A plan's name if the rule has that plan.
@@ -237,6 +241,7 @@ extension Model {
         func limits(of key: String, plan name: String?, terms: Terms = Terms()) -> Limits {
             let plan: Plan? = name.flatMap { plans[$0] }
             var limits = Limits(plan: name)
+            limits.sellsCredits = keepWindows != 0 && plan?.network == nil
             if plan?.isUnlimited != true {
                 (limits.rate, limits.quotas) = (overrides[key] ?? plan?.rate ?? rate, plan?.quotas ?? quotas)
                 limits.overage = (plan?.overage ?? (plan?.quotas == nil ? overage : nil)).flatMap {

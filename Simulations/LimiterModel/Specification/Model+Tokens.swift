@@ -86,7 +86,8 @@ extension Model {
             let mayPass: Bool =
                 quota.tokens == 0
                 || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits + overage
-            let isPrepaid: Bool = quota.tokens == 0 && quota.period == limits.longest && waits.quotaCost > overage
+            let isPrepaid: Bool =
+                quota.tokens == 0 && limits.sellsCredits && quota.period == limits.longest && waits.quotaCost > overage
             var time: Double = isPrepaid ? Answer.untilCredits : window.end(for: permit.cost, quota) - now
             // Reserved tokens may be back when the first of their reservations ends.
             let held: [Reservation] = reservations.filter { $0.key > 0 }.map(\.value).filter {

@@ -120,6 +120,22 @@ struct RuleLossTests {
         #expect(try log.lost(by: .put(Self.rule([.duration(30 * Self.day)]))) == [.usage(Self.month)])
     }
 
+    @Test func noUsageHoldsUpARuleThatBillsNobody() throws {
+        let (daily, hourly): (Period, Period) = (.calendar(.day), .calendar(.hour))
+        let (free, billed) = (Log(try Self.rule([daily], keeps: 0)), Log(try Self.rule([daily])))
+        for log in [free, billed] {
+            log.call(["ann"])
+            #expect(try log.lost(by: .put(Self.rule([hourly], keeps: 0))) == [])
+            log.pass(days: 1)
+            log.call(["ann"])
+        }
+        #expect(try free.lost(by: .put(Self.rule([hourly]))) == [] && free.lost(by: .delete("r")) == [])
+        #expect(try billed.lost(by: .put(Self.rule([hourly]))) == [.usage(daily)])
+        #expect(try billed.lost(by: .put(Self.rule([hourly], keeps: 0))) == [.olderUsage(daily)])
+        free.act(.plan("pro"))
+        #expect(try free.lost(by: .delete("r")) == [.plan("pro")])
+    }
+
     @Test func onlyWhatIsTakenAwayCounts() throws {
         let log = Log(try Self.rule())
         log.call(["ann"])

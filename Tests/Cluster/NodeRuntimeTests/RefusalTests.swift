@@ -46,6 +46,22 @@ struct RefusalTests {
         #expect(script.decide(Call(taking: [script.permit(9), script.permit(11, rule: "s")])).retryAfter == -1)
     }
 
+    @Test func aBanAsksForNoCredits() throws {
+        let none: [Quota] = [try Quota(tokens: 0, per: .calendar(.day))]
+        let range: AddressRange = try #require(AddressRange("192.0.2.0/24".utf8))
+        let ranged: Rule = try Rule(name: "r", limit: .unlimited)
+            .with(quotas: none, plans: [Plan(name: "banned", quotas: none, addresses: [range])])
+        let script = Script([ranged, try monthly(0, named: "s").keeping(Bookkeeping(keepWindows: 0))])
+        func visit(from address: String) -> Decision {
+            let bucket: RequestedBucket = script.cluster.bucket(0, rule: "r", key: address)!
+            return script.decide(Call(taking: 1, from: bucket, key: Array(address.utf8)), at: 0)
+        }
+        for ban in [visit(from: "192.0.2.7"), script.take(1, rule: "s")] {
+            #expect(!ban.isAllowed && !ban.needsCredits && (1...30 * day).contains(ban.retryAfter))
+        }
+        #expect(visit(from: "198.51.100.7").needsCredits)
+    }
+
     @Test func anAnswerTellsAClientOfReservedTokens() throws {
         var answer = AccountAnswer(.refused(by: .quota))
         answer.windows.append(.init(limit: 9, used: 9, previousUsed: 0, end: day, length: day, unit: nil))

@@ -60,7 +60,7 @@ import Testing
         ("notifyAtCredits: -1", "from 0 to"), ("notifyAtCredits: [10%]", "whole number"),
         ("notifyAtCredits: [5, 5]", "5 is given twice"), ("notifyAtCredits: [1,000]", "no leading zeros"),
         ("notifyAtCredits: \(Array(1...17))", "17 balances, and the maximum is 16"),
-        ("keepWindows: 0", "from 1 to 400"), ("keepWindows: 401", "from 1 to 400"),
+        ("keepWindows: -1", "from 0 to 400"), ("keepWindows: 401", "from 0 to 400"),
         ("keepWindow: 3", "did you mean 'keepWindows'?"), ("usageBy: hour", "expected day"),
         ("usageBy: [day]", "expected day"), ("notifyAt: [80%, 1001%]", "from 1% to 1000%"),
         ("notifyAt: 0%", "from 1% to 1000%"), ("notifyAt: [0.8]", "a whole percentage"),
@@ -70,6 +70,12 @@ import Testing
     func aMistakeIsShownWithItsLine(fields: String, message: String) throws {
         let error: RuleFileError = try #require(throws: RuleFileError.self) { try read(fields) }
         #expect(error.problems.map(\.line) == [4] && error.description.contains(message), "\(error)")
+    }
+
+    @Test(arguments: ["overage: 5", "journal: month"]) func aRuleThatBillsNobodyHasNo(field: String) throws {
+        #expect(try read("keepWindows: 0").bookkeeping.billsNobody)
+        let error: RuleFileError = try #require(throws: RuleFileError.self) { try read("keepWindows: 0\n    " + field) }
+        #expect(error.description.contains("bills nobody"), "\(error)")
     }
 
     @Test(arguments: ["[]", "{tokens: 5, per: 1h, sliding: true}"]) func theyNeedWindows(quota: String) throws {

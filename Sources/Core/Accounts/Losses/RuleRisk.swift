@@ -23,7 +23,8 @@ package struct RuleRisk: Sendable {
         let old = AccountPolicy(before)
         for (period, span) in zip(old.periods, old.spans) where before.bills(period, under: old) {
             guard let shortest = keptSpan(of: period, ofVisitor: before.billsVisitors) else {
-                kinds.append(.usage(period))
+                // A rule that bills nobody from now on needs no open window, but its earlier ones may be unpaid.
+                kinds.append(after?.bookkeeping.billsNobody == true ? .olderUsage(period) : .usage(period))
                 continue
             }
             if shortest < span { kinds.append(.olderUsage(period)) }
@@ -106,11 +107,12 @@ package struct RuleRisk: Sendable {
 
 extension Rule {
     /// Whether its text says that all its keys get an invoice.
-    fileprivate var billsVisitors: Bool { bookkeeping.journal != nil || bookkeeping.keepWindows != nil }
+    fileprivate var billsVisitors: Bool { bookkeeping.journal != nil || bookkeeping.keepWindows ?? 0 > 0 }
 
     /// Whether the rows of a period may be a bill. Those of `5/15m` are none, unless the rule asks to keep them.
     fileprivate func bills(_ period: Period, under policy: AccountPolicy) -> Bool {
-        guard tries == nil, !period.isSliding, billsVisitors || !name.hasPrefix(AccountPolicy.prefixOfDomains)
+        guard tries == nil, !period.isSliding, !bookkeeping.billsNobody,
+            billsVisitors || !name.hasPrefix(AccountPolicy.prefixOfDomains)
         else { return false }
         return period.length >= Period.calendar(.day).length || period.counter == policy.journal
             || bookkeeping.keepWindows != nil && period == policy.periods.longestWithWindows

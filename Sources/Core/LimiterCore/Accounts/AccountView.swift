@@ -125,7 +125,8 @@ package final class AccountView: @unchecked Sendable {
         -> Wait
     {
         var whole: Wait
-        if largestCost(in: window) == .max, takesCredits(window), cost > standing.overage?.allowed ?? 0 {
+        let isPrepaid: Bool = largestCost(in: window) == .max && takesCredits(window) && tier?.bansWithoutTokens != true
+        if isPrepaid, cost > standing.overage?.allowed ?? 0 {
             whole = .untilCredits
         } else if let slide = answer.particulars?[window].slide {
             let end: Int64? = slide.end(ofFirst: (Amount(standing.used) + cost - standing.limit).value)

@@ -11,11 +11,14 @@ package final class AccountPolicy: Sendable {
         package let isUnlimited: Bool
         /// Whether a quota's refusal may cause a notice.
         let hasNotices: Bool
+        /// Whether a quota of 0 is a ban. Otherwise its keys are prepaid, and a refusal asks for credits.
+        let bansWithoutTokens: Bool
 
         init(
             id: PlanID, name: String? = nil, limit: Limit?, quotas: [Quota], overage: Int64?, isUnlimited: Bool = false,
-            of rule: Rule
+            hasAddresses: Bool = false, of rule: Rule
         ) {
+            bansWithoutTokens = hasAddresses || rule.bookkeeping.billsNobody
             (hasNotices, self.overage) = (rule.bookkeeping.hasNotices, overage)
             (self.id, self.name, self.limit, self.quotas, self.isUnlimited) = (id, name, limit, quotas, isUnlimited)
         }
@@ -75,7 +78,7 @@ package final class AccountPolicy: Sendable {
                 id: PlanID(name: plan.name), name: plan.name, limit: plan.isUnlimited ? nil : plan.limit ?? own.limit,
                 quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas,
                 overage: allowed(plan.overage ?? (plan.quotas == nil && !plan.isUnlimited ? own.overage : nil)),
-                isUnlimited: plan.isUnlimited, of: rule)
+                isUnlimited: plan.isUnlimited, hasAddresses: !plan.addresses.isEmpty, of: rule)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
         (name, bookkeeping, counters) = (rule.name, rule.bookkeeping, periods.map(\.counter))

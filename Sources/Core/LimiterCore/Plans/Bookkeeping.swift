@@ -2,7 +2,8 @@ import MillraceBasics
 
 /// What a rule keeps of its keys' usage, and when it tells of it.
 public struct Bookkeeping: Hashable, Sendable {
-    /// How many ended windows are kept. With nil, ``usualSpan(of:)`` says how long they are.
+    /// How many ended windows are kept. With nil, ``usualSpan(of:)`` says how long they are. For 0, see
+    /// ``billsNobody``.
     public let keepWindows: Int?
     /// Also counts each day, without a limit. Days are kept as long as the windows of the rule's longest period.
     public let usageBy: CalendarUnit?
@@ -24,8 +25,8 @@ public struct Bookkeeping: Hashable, Sendable {
 
     /// Throws if a number is out of range, or if a percentage comes twice.
     public init(keepWindows: Int? = nil, usageBy: CalendarUnit? = nil, notifyAt: [Int] = []) throws(RuleError) {
-        if let keepWindows, !(1...Bookkeeping.maximumWindows).contains(keepWindows) {
-            throw RuleError("'keepWindows' must be from 1 to \(Bookkeeping.maximumWindows), not \(keepWindows)")
+        if let keepWindows, !(0...Bookkeeping.maximumWindows).contains(keepWindows) {
+            throw RuleError("'keepWindows' must be from 0 to \(Bookkeeping.maximumWindows), not \(keepWindows)")
         }
         if let usageBy, usageBy != .day { throw RuleError("'usageBy' can only be day, not \(usageBy.name)") }
         if let odd = notifyAt.first(where: { !Bookkeeping.percentages.contains($0) }) {
@@ -62,15 +63,18 @@ public struct Bookkeeping: Hashable, Sendable {
         return new
     }
 
+    /// Whether it says `keepWindows: 0`. Then no usage holds up a change of the rule, and no refusal asks for credits.
+    public var billsNobody: Bool { keepWindows == 0 }
+
     package var hasNotices: Bool { !notifyAt.isEmpty || !notifyAtCredits.isEmpty }
 
     /// Whether it has settings that the short encoding lacks.
     private var needsLongEncoding: Bool { !notifyAtCredits.isEmpty || journal != nil }
 
     /// How long after its end a window of this period is kept at least, in nanoseconds. The windows of visitors, who
-    /// get no invoice, are kept no longer.
+    /// get no invoice, are kept no longer. The last window always stays, since tokens may still come back to it.
     package func span(of period: Period) -> Int64 {
-        period.span(ofWindows: keepWindows ?? (period.length >= Period.calendar(.week).length ? 3 : 1))
+        period.span(ofWindows: max(1, keepWindows ?? (period.length >= Period.calendar(.week).length ? 3 : 1)))
     }
 
     /// How long the windows of customers are kept at least: a year's invoices can be written again, and a month's days
@@ -82,9 +86,11 @@ public struct Bookkeeping: Hashable, Sendable {
 
     /// In the byte of `usageBy`, it says that `notifyAtCredits` and `journal` follow.
     private static let hasMore: UInt8 = 0x80
+    /// How `keepWindows: 0` is stored. A stored 0 means that the rule lacks the field.
+    private static let noWindows: UInt16 = .max
 
     func encode(into writer: inout ByteWriter) {
-        writer.write(UInt16(keepWindows ?? 0))
+        writer.write(billsNobody ? Bookkeeping.noWindows : UInt16(keepWindows ?? 0))
         writer.write((usageBy?.rawValue ?? 0) | (needsLongEncoding ? Bookkeeping.hasMore : 0))
         writer.write(each: notifyAt) { $0.write(UInt16($1)) }
         guard needsLongEncoding else { return }
@@ -105,10 +111,10 @@ public struct Bookkeeping: Hashable, Sendable {
         }
         var journal: Period?
         if hasMore, try reader.readBool() { journal = try reader.readPlainPeriod() }
+        let kept: Int? = windows == 0 ? nil : windows == Bookkeeping.noWindows ? 0 : Int(windows)
         guard unit == 0 || unit == CalendarUnit.day.rawValue, shares == shares.sorted(),
-            let read = try? Bookkeeping(
-                keepWindows: windows == 0 ? nil : Int(windows), usageBy: CalendarUnit(rawValue: unit), notifyAt: shares
-            ).notifying(atCredits: levels).journaling(journal),
+            let read = try? Bookkeeping(keepWindows: kept, usageBy: CalendarUnit(rawValue: unit), notifyAt: shares)
+                .notifying(atCredits: levels).journaling(journal),
             read != .standard, read.notifyAtCredits == levels, hasMore == read.needsLongEncoding
         else { throw DecodingFailure("an invalid keepWindows, usageBy, notifyAt, notifyAtCredits or journal") }
         self = read

@@ -131,6 +131,10 @@ extension Rule {
         if bookkeeping != .standard, periods.allSatisfy(\.isSliding) {
             return "'keepWindows', 'usageBy', 'journal' and notices need a quota with windows: add one, or omit them"
         }
+        if bookkeeping.billsNobody, hasOverage || bookkeeping.journal != nil {
+            return "'keepWindows: 0' says that it bills nobody, but it has "
+                + "\(hasOverage ? "'overage'" : "a 'journal'"): omit one of them"
+        }
         if let named = bookkeeping.journal, journalPeriod == nil {
             let known: [String] = periods.filter(\.suitsJournal).map(\.name)
             return "it has no quota with windows per \(named.name) for its 'journal': "

@@ -9,7 +9,7 @@ extension RuleReader {
         -> Bookkeeping?
     {
         let windows: Int64?? = fields["keepWindows"].map {
-            integer($0, path: path, name: "keepWindows", range: 1...Int64(Bookkeeping.maximumWindows))
+            integer($0, path: path, name: "keepWindows", range: 0...Int64(Bookkeeping.maximumWindows))
         }
         let unit: CalendarUnit?? = fields["usageBy"].map { usageUnit($0, path: path) }
         let shares: [Int]? = fields["notifyAt"].map { self.shares($0, path: path) } ?? []
