@@ -120,6 +120,7 @@ extension SystemTests {
                 var asked = 0
                 let impatient = try Socket(port: cluster.nodes[0].respPort)
                 try impatient.write(RESPClient.command(["AUTH", "prometheus", cluster.nodes[0].token ?? ""]))
+                try wait(for: ["MillraceRejectedCalls"]) { _ = try client.ask("MR.ACQUIRE", "deleted", "ann") }
                 // The other owners answer late, as they would over a slow network.
                 try wait(for: ["MillraceWideClocks"]) {
                     asked += 1

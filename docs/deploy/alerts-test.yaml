@@ -49,6 +49,20 @@ tests:
               runbook: runbook.md#millraceoverloaded
   - interval: 15s
     input_series:
+      - {series: 'millrace_rejected_total{instance="a", reason="unknown_rule"}', values: '0+1x20'}
+      - {series: 'millrace_rejected_total{instance="a", reason="access_token"}', values: '0 0 1x18'}
+      - {series: 'millrace_rejected_total{instance="a", reason="invalid_input"}', values: '0x20'}
+      - {series: 'millrace_rejected_total{instance="a", rule="search", reason="overloaded"}', values: '0+100x20'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MillraceRejectedCalls
+        exp_alerts:
+          - exp_labels: {reason: unknown_rule, severity: warning}
+            exp_annotations:
+              summary: "calls get errors and no verdicts, for the reason unknown_rule"
+              runbook: runbook.md#millracerejectedcalls
+  - interval: 15s
+    input_series:
       - {series: 'millrace_replica_differs{instance="a"}', values: '1x20'}
       - {series: 'millrace_replica_differs{instance="b"}', values: '0x20'}
     alert_rule_test:

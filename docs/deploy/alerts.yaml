@@ -46,6 +46,14 @@ groups:
         annotations:
           summary: "the rule {{ $labels.rule }} has more calls than the cluster can decide"
           runbook: runbook.md#millraceoverloaded
+      # One stray call is in the rate for only a minute, so only a mistake that goes on fires this.
+      - alert: MillraceRejectedCalls
+        expr: sum by (reason) (rate(millrace_rejected_total{reason!="overloaded"}[1m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "calls get errors and no verdicts, for the reason {{ $labels.reason }}"
+          runbook: runbook.md#millracerejectedcalls
       - alert: MillraceIsolated
         expr: increase(millrace_isolated_total[5m]) > 0
         for: 1m

@@ -575,7 +575,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     private mutating func collectAnswers(now: ClockTime) {
         clients.sendAnswers(into: &outputs)
         holder.tellWatchers(on: store)
-        slots.answer(from: replica.state.slots, counts: &holder.decisions, into: &outputs, now: now)
+        slots.answer(from: replica.state.slots, counts: &holder.decisions, store: store, into: &outputs, now: now)
         clients.sendVerdicts(into: &outputs)
         swap(&outputs.admissions, &owner.admissions)
         swap(&outputs.lentAllowances, &owner.lentAllowances)
@@ -763,7 +763,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.forget(after: request, store: store, now: now)
         if request.items[0].action == .erase {
             holder.forget(name: request.items[0].key, ofRule: replica.state.accounts.hash(ofRule: request.rule))
-            for id in holder.directory?.identitiesOfRefusals(of: request.items[0].key, inRule: request.rule) ?? [] {
+            for id in holder.directory?.identities(of: request.items[0].key, inRule: request.rule).all ?? [] {
                 store.withTable(for: id) { $0.refusals.remove(id) }
             }
         }

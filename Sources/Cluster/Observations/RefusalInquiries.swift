@@ -1,11 +1,12 @@
 public import MillraceBasics
 public import MillraceLimiterCore
 
-/// Gathers the last refusals of keys from all nodes. An inquiry ends when all have answered, or soon without them.
+/// Gathers the traces of keys from all nodes. An inquiry ends when all have answered, or soon without them.
 public struct RefusalInquiries: Sendable {
     private struct Inquiry {
         var missing: Set<NodeID>
-        var found: [PastRefusal]
+        /// For each key, what the nodes have said.
+        var found: [[KeyTrace]]
         let deadline: ClockTime
     }
 
@@ -18,27 +19,31 @@ public struct RefusalInquiries: Sendable {
 
     public init() {}
 
-    /// Begins an inquiry with this node's `own` refusals. Returns its result if there is nobody to wait for.
-    public mutating func begin(_ number: UInt64, own: [PastRefusal], asking peers: Set<NodeID>, now: ClockTime)
-        -> [PastRefusal]?
+    /// Begins an inquiry with this node's `own` trace of each key. Returns its result if there is nobody to wait for.
+    public mutating func begin(_ number: UInt64, own: [KeyTrace], asking peers: Set<NodeID>, now: ClockTime)
+        -> KeyFindings?
     {
         silent.formIntersection(peers)
-        open[number] = Inquiry(missing: peers.subtracting(silent), found: own, deadline: now + Self.patience)
+        open[number] = Inquiry(missing: peers, found: own.map { [$0] }, deadline: now + Self.patience)
         return endIfComplete(number)
     }
 
-    /// Takes a node's answer. Returns the result if that was the last one.
-    public mutating func receive(_ refusals: [PastRefusal], to number: UInt64, from peer: NodeID, now: ClockTime)
-        -> [PastRefusal]?
+    /// Takes a node's traces, by the places of their keys in the question. Returns the result if that was the last
+    /// answer.
+    public mutating func receive(_ traces: [Int: KeyTrace], to number: UInt64, from peer: NodeID, now: ClockTime)
+        -> KeyFindings?
     {
         silent.remove(peer)
-        open[number]?.missing.remove(peer)
-        open[number]?.found += refusals.map { $0.moved(by: now.ns) }
+        // Expected: the inquiry may have ended.
+        guard open[number]?.missing.remove(peer) != nil, let places = open[number]?.found.indices else { return nil }
+        for (place, trace) in traces where places.contains(place) {
+            open[number]?.found[place].append(trace.moved(by: now.ns))
+        }
         return endIfComplete(number)
     }
 
     /// Ends the inquiries whose time is over.
-    public mutating func expire(now: ClockTime) -> [(number: UInt64, refusals: [PastRefusal])] {
+    public mutating func expire(now: ClockTime) -> [(number: UInt64, findings: KeyFindings)] {
         guard !open.isEmpty else { return [] }
         return open.filter { $0.value.deadline <= now }.keys.sorted().map { number in
             silent.formUnion(open[number]!.missing)
@@ -46,17 +51,12 @@ public struct RefusalInquiries: Sendable {
         }
     }
 
-    private mutating func endIfComplete(_ number: UInt64) -> [PastRefusal]? {
-        open[number]?.missing.isEmpty == true ? end(number) : nil
+    private mutating func endIfComplete(_ number: UInt64) -> KeyFindings? {
+        open[number]?.missing.isSubset(of: silent) == true ? end(number) : nil
     }
 
-    /// The newest come first.
-    private mutating func end(_ number: UInt64) -> [PastRefusal] {
-        Array(open.removeValue(forKey: number)!.found.sorted { $0.at > $1.at }.prefix(PastRefusal.maximumCount))
+    private mutating func end(_ number: UInt64) -> KeyFindings {
+        let inquiry: Inquiry = open.removeValue(forKey: number)!
+        return KeyFindings(traces: inquiry.found.map(KeyTrace.init(merging:)), isComplete: inquiry.missing.isEmpty)
     }
-}
-
-extension PastRefusal {
-    /// The same by a clock that is so many nanoseconds ahead.
-    public func moved(by time: Int64) -> PastRefusal { PastRefusal(at: at + time, cost: cost, cause: cause) }
 }

@@ -158,6 +158,13 @@ extension AccountTable {
         return account
     }
 
+    /// Whether anything is stored for a key.
+    package func knows(_ id: BucketID, ofRule rule: UInt64) -> Bool {
+        let account: Account = books.load(id, rule: rule)
+        return account.name != nil || account.plan != nil || account.terms != nil || account.block != nil
+            || account.bucket != nil || account.tallies.contains { $0.counter != nil }
+    }
+
     /// Whether a refund would return more once the key's loans have come back, since some of them may be spent.
     package func loansHoldBack(_ request: KeyRequest) -> Bool {
         guard let item = request.items.first, case .refund(let tokens) = item.action else { return false }

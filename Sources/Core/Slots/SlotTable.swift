@@ -179,6 +179,7 @@ public struct SlotTable: Sendable {
     /// The processes with waiting claims or with offers, and how many each has.
     private var waitingOrigins: [UInt64: Int] = [:]
     private var countsByRule: [String: Int] = [:]
+    private var heldByRule: [String: Int] = [:]
 
     public init() {}
 
@@ -205,6 +206,18 @@ public struct SlotTable: Sendable {
     /// How many slots of a key are taken, and how many callers wait.
     public func usage(of pool: BucketID) -> (held: Int, waiting: Int) {
         pools[pool].map { ($0.held, $0.waiting) } ?? (0, 0)
+    }
+
+    /// The same for all keys of a rule.
+    public func usage(ofRule rule: String) -> (held: Int, waiting: Int) {
+        let held: Int = heldByRule[rule, default: 0]
+        return (held, count(ofRule: rule) - held)
+    }
+
+    /// Who holds the slots of a key, and who waits. The parties have no names.
+    public func use(of pool: BucketID) -> SlotUse {
+        let clients: [Client] = pools[pool]?.allClients ?? []
+        return SlotUse(of: clients.map { SlotUse.Party(id: $0.id, held: $0.held, waiting: $0.waiting.count) })
     }
 
     /// Whether the client of a claim would still have no more than its share if it got one more slot. The key has
@@ -323,6 +336,7 @@ public struct SlotTable: Sendable {
         while usage(of: id).held < slots, let next = pools[id]?.takeTurn(of: slots) {
             let grant = Grant(slot: pools[id]!.lowestFree, generation: index &* SlotTable.callersPerGrant, since: index)
             let claim = entries[next]!.claim
+            heldByRule.add(1, to: claim.rule)
             entries[next]!.grant = grant
             pools[id]!.set(grant.slot, true)
             pools[id]!.change(claim.client) { client in
@@ -358,6 +372,7 @@ public struct SlotTable: Sendable {
         entries[claim.id] = entry
         countsByRule.add(1, to: claim.rule)
         if let grant = entry.grant {
+            heldByRule.add(1, to: claim.rule)
             pools[claim.pool, default: Pool()].set(grant.slot, true)
             pools[claim.pool]!.change(claim.client) { client in
                 client.held += 1
@@ -378,6 +393,7 @@ public struct SlotTable: Sendable {
         let claim = entry.claim
         countsByRule.add(-1, to: claim.rule)
         if let grant = entry.grant {
+            heldByRule.add(-1, to: claim.rule)
             pools[claim.pool]!.set(grant.slot, false)
             pools[claim.pool]!.change(claim.client) { $0.held -= 1 }
         } else {

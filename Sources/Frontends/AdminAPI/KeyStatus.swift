@@ -33,11 +33,41 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     package var keptTerms: [String]?
     /// Only in the answer to a `GET`: its last refusals that the nodes remember, newest first. Nil for none.
     package var recentRefusals: [Refusal]?
+    /// With those: how many calls were refused since the key's last hour without a refusal, and when the first was.
+    package var refusalCount: Int64?
+    package var refusedSince: String?
+    /// Only in the answer to a `GET`, under a rule with slots.
+    package var slots: Slots?
+
+    /// Who holds the slots of a key, and who waits for one.
+    package struct Slots: Codable, Equatable, Sendable {
+        package var limit: Int
+        package var held: Int
+        package var waiting: Int
+        /// Those with the most slots come first. A long list is cut off.
+        package var parties: [Party]
+
+        package init(limit: Int, held: Int, waiting: Int, parties: [Party]) {
+            (self.limit, self.held, self.waiting, self.parties) = (limit, held, waiting, parties)
+        }
+    }
+
+    /// The callers of slots that have given the same name.
+    package struct Party: Codable, Equatable, Sendable {
+        /// Empty for callers without a name, and nil if no node remembers the name.
+        package var client: String?
+        package var held: Int
+        package var waiting: Int
+
+        package init(client: String?, held: Int, waiting: Int) {
+            (self.client, self.held, self.waiting) = (client, held, waiting)
+        }
+    }
 
     /// A call that a limit of the key has refused.
     package struct Refusal: Codable, Equatable, Sendable {
         package var at: String
-        /// `rate`, `quota`, `block`, or `room` if there was no memory for a new key.
+        /// `rate`, `quota`, `block`, `slots`, or `room` if there was no memory for a new key.
         package var refusedBy: String
         /// The quota's period, if that is known.
         package var per: String?
@@ -50,12 +80,12 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         }
     }
 
-    /// Whether it has no usage, stored plan, block or terms, like a key that was mistyped.
+    /// Whether it has no usage, slots, stored plan, block or terms, like a key that was mistyped.
     package var isBlank: Bool {
         !planStored && blockedUntil == nil && limits.allSatisfy { $0.used == 0 && ($0.previousUsed ?? 0) == 0 }
             && (credits ?? 0) == 0 && startDay == nil && startMonth == nil && timeZone == nil && quota == nil
             && cap == nil && until == nil
-            && recentRefusals == nil
+            && recentRefusals == nil && slots?.parties.isEmpty != false
     }
 
     /// The highest ``Limit/usedPercent`` of its quotas.

@@ -29,8 +29,31 @@ extension Node: NodeControl {
         driver.submit(request, by: author, reply: reply)
     }
 
-    public func refusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal] {
-        await driver.lastRefusals(of: key, inRule: rule)
+    public func traces(of keys: [(rule: String, key: [UInt8])]) async -> KeyFindings {
+        guard let directory = path.directory else { return KeyFindings(unknown: keys.count) }
+        var all = KeyFindings(traces: [], isComplete: true)
+        for start in stride(from: 0, to: keys.count, by: RefusalMessage.maximumKeys) {
+            let part: [KeyIdentities] = keys[start...].prefix(RefusalMessage.maximumKeys).map {
+                directory.identities(of: $0.key, inRule: $0.rule)
+            }
+            let found: KeyFindings = await driver.traces(of: part) ?? KeyFindings(unknown: part.count)
+            all.traces += found.traces
+            all.isComplete = all.isComplete && found.isComplete
+        }
+        return all
+    }
+
+    public func slotUse(of key: [UInt8], inRule rule: String) async -> SlotUse? {
+        guard let directory = path.directory, let concurrency = directory.concurrency(ofRule: rule),
+            case let pool = directory.identities(of: key, inRule: rule).slots,
+            var use = try? await driver.withRuntime({ runtime, _ in runtime.slotUse(of: pool) })
+        else { return nil }
+        // These names are known even if the node at which they have asked is gone.
+        for name in [""] + concurrency.weights.map(\.client) {
+            let id: UInt64 = directory.hash(of: name)
+            if let at = use.parties.firstIndex(where: { $0.id == id }) { use.parties[at].name = name }
+        }
+        return use
     }
 
     public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }

@@ -51,6 +51,20 @@ import Testing
         #expect(log.take(5, rule: "nothing") == [.refused(id(5), .noSlots)])
     }
 
+    @Test("It says who holds a key's slots, and how many of a rule's callers wait")
+    func use() {
+        var log = Log()
+        for (number, client) in [(1, 8), (2, 9), (3, 9), (4, 7), (5, 7)] as [(UInt64, UInt64)] {
+            _ = log.take(number, client: client)
+        }
+        _ = log.apply(.giveBack(id(1)))
+        let use: SlotUse = log.table.use(of: BucketID(high: 7, low: 0))
+        #expect(use.parties == [.init(id: 7, held: 1, waiting: 1), .init(id: 9, held: 1, waiting: 1)])
+        #expect(use.held == 2 && use.waiting == 2 && log.table.usage(ofRule: "render") == (2, 2))
+        for number in 2...5 { _ = log.apply(.giveBack(id(UInt64(number)))) }
+        #expect(log.table.usage(ofRule: "render") == (0, 0))
+    }
+
     @Test("As many callers wait for a key as there is room for, and one more is refused")
     func maximumWaiting() {
         var log = Log()

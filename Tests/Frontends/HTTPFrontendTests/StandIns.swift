@@ -276,7 +276,8 @@ final class ScriptedControl: NodeControl {
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? { nil }
     func plannedEnds(ofRule rule: String) async -> [String?: Int]? { nil }
 
-    func refusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal] { [] }
+    func traces(of keys: [(rule: String, key: [UInt8])]) async -> KeyFindings { KeyFindings(unknown: keys.count) }
+    func slotUse(of key: [UInt8], inRule rule: String) async -> SlotUse? { nil }
 
     func keyChanges() async -> [PastKeyChange] { state.withLock { $0.keyChanges } }
 

@@ -1,3 +1,4 @@
+import MillraceConnections
 import MillraceLimiterCore
 import MillraceObservations
 import Testing
@@ -47,5 +48,24 @@ struct MetricsTextTests {
         #expect(metrics.text.contains(#"millrace_rejected_total{rule="flooded",reason="overloaded"} 3"#))
         #expect(metrics.text.contains(#"millrace_decisions_total{rule="api",outcome="limited",by="node"} 0"#))
         #expect(metrics.text.contains(#"millrace_client_tokens_total{rule="api"} 0"#))
+    }
+
+    @Test("The callers' mistakes have their series from the start, under one heading with overload")
+    func mistakes() {
+        var metrics = MetricsText()
+        let rejected = RejectedCalls()
+        rejected.add(.unknownRule, at: .http, RejectedCalls.Call(error: "", token: nil, address: nil))
+        let traffic = TrafficFigures(asked: [], smallestShares: [], delays: Latencies(), widestBracket: 0)
+        metrics.add(traffic, inPlace: [], overloads: ["api": 3])
+        metrics.add(rejected)
+        let expected: String = """
+            # TYPE millrace_rejected_total counter
+            millrace_rejected_total{rule="api",reason="overloaded"} 3
+            millrace_rejected_total{reason="unknown_rule"} 1
+            millrace_rejected_total{reason="access_token"} 0
+            millrace_rejected_total{reason="invalid_input"} 0
+
+            """
+        #expect(metrics.text.contains(expected))
     }
 }

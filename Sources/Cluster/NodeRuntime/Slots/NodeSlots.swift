@@ -48,10 +48,11 @@ struct NodeSlots: ~Copyable {
 
     /// Sends the answers that have come since the last call, and counts them as decisions of their rules.
     mutating func answer(
-        from table: borrowing SlotTable, counts: inout DecisionCounts, into outputs: inout Outputs, now: ClockTime
+        from table: borrowing SlotTable, counts: inout DecisionCounts, store: some AllowanceStore,
+        into outputs: inout Outputs, now: ClockTime
     ) {
         for (number, answer) in batcher.takeAnswers() {
-            decisions.answered(number, answer, into: &counts, now: now)
+            decisions.answered(number, answer, into: &counts, store: store, now: now)
             guard SlotClients.isOfClient(number) else {
                 outputs.slotAnswers.append((number, answer))
                 continue
@@ -76,6 +77,9 @@ struct NodeSlots: ~Copyable {
     mutating func recentKeys(now: ClockTime) -> [(key: BucketID, value: SlotKeys.Entry)] {
         decisions.recentKeys(now: now)
     }
+
+    /// Nil unless the party has lately asked at this node.
+    func name(ofParty id: UInt64) -> String? { decisions.parties[id] }
 
     // MARK: The log
 

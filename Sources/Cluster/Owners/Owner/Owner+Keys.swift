@@ -163,6 +163,17 @@ extension Owner {
         return (tat, axis, tenures[range].shares.holders(of: id, now: now))
     }
 
+    /// Whether this process owns a key, and the key's bucket is not full.
+    public func hasUsage(of id: BucketID, in range: RangeID, state: borrowing ReplicatedState, at now: ClockTime)
+        -> Bool
+    {
+        guard tenures[range].phase == .serving else { return false }
+        let axis: AxisTime = tenures[range].axis(at: now)
+        if let at = tenures[range].buckets.find(id) { return tenures[range].buckets[at].tat > axis }
+        guard let logged = tenures[range].loggedRecord(of: id, log: state[range], axis: axis) else { return false }
+        return min(logged.record.tat, logged.record.proposed) > axis
+    }
+
     /// How much of its budget the fullest range of this process uses; 1 is all of it.
     public func budgetUsed(state: borrowing ReplicatedState) -> Double {
         let budget = KeyBudget(state, keysInLog: keysInLog)

@@ -11,6 +11,8 @@ public struct PastRefusal: Hashable, Sendable {
         case quota(Period?)
         /// The quota with this period, and the overage that may follow it.
         case cap(Period)
+        /// All its slots were taken.
+        case slots
     }
 
     /// By the clock of the process that has it.
@@ -47,20 +49,17 @@ public struct PastRefusal: Hashable, Sendable {
 package struct RecentRefusals: Sendable {
     /// When the newer table is full, it replaces the older one. So a key stays while fewer others than that follow it.
     private struct Pool {
-        private var newer: [BucketID: [PastRefusal]] = [:]
-        private var older: [BucketID: [PastRefusal]] = [:]
+        private var newer: [BucketID: RefusalHistory] = [:]
+        private var older: [BucketID: RefusalHistory] = [:]
 
-        subscript(id: BucketID) -> [PastRefusal] { newer[id] ?? older[id] ?? [] }
+        subscript(id: BucketID) -> RefusalHistory? { newer[id] ?? older[id] }
 
         mutating func add(_ refusal: PastRefusal, of id: BucketID, keys: Int) {
-            guard let at = newer.index(forKey: id) else {
-                let earlier: [PastRefusal] = older.removeValue(forKey: id) ?? []
-                if newer.count >= keys { (older, newer) = (newer, [:]) }
-                newer[id] = earlier.suffix(PastRefusal.maximumCount - 1) + [refusal]
-                return
-            }
-            if newer.values[at].count == PastRefusal.maximumCount { newer.values[at].removeFirst() }
-            newer.values[at].append(refusal)
+            if let at = newer.index(forKey: id) { return newer.values[at].add(refusal) }
+            var earlier: RefusalHistory? = older.removeValue(forKey: id)
+            earlier?.add(refusal)
+            if newer.count >= keys { (older, newer) = (newer, [:]) }
+            newer[id] = earlier ?? RefusalHistory(refusal)
         }
 
         mutating func remove(_ id: BucketID) { (newer[id], older[id]) = (nil, nil) }
@@ -74,8 +73,9 @@ package struct RecentRefusals: Sendable {
     /// With 0, it keeps none.
     package init(keys: Int = 0) { self.keys = keys }
 
-    /// The oldest come first.
-    package subscript(id: BucketID) -> [PastRefusal] { ofAccounts[id] + ofRates[id] }
+    package subscript(id: BucketID) -> RefusalHistory? {
+        RefusalHistory(merging: [ofAccounts[id], ofRates[id]].compactMap(\.self))
+    }
 
     package mutating func add(_ refusal: PastRefusal, of id: BucketID, isAccount: Bool) {
         guard keys > 0 else { return }
@@ -103,21 +103,8 @@ extension AllowanceStore {
     /// Forgets all refusals, and keeps those of at least so many keys in each table from now on.
     package func keepRefusals(ofKeys keys: Int = 128) { withEachTable { $0.refusals = RecentRefusals(keys: keys) } }
 
-    /// The last refusals under these identities, newest first.
-    package func refusals(of ids: [BucketID]) -> [PastRefusal] {
-        let all: [PastRefusal] = ids.flatMap { id in withTable(for: id) { $0.refusals[id].reversed() } }
-        return Array(all.sorted { $0.at > $1.at }.prefix(PastRefusal.maximumCount))
-    }
-}
-
-extension RuleDirectory {
-    /// The identities under which a key's refusals are kept: its own, and those of its rates. Its rule may be gone.
-    package func identitiesOfRefusals(of key: [UInt8], inRule name: String) -> [BucketID] {
-        let (rule, named): ([UInt8], [UInt8]) = (Array(name.utf8), self.name(of: key, inRule: name))
-        let own: BucketID = hash.bucket(
-            rule: hash.seed(ofRule: rule.span.bytes), key: named.span.bytes, identity: (0, 0), tau: 0
-        ).1
-        let ofRates: [BucketID] = rules.place(ofRule: name).map { rates(ofRule: $0, key: named).map(\.id) } ?? []
-        return Set([own] + ofRates).sorted()
+    /// The refusals under these identities; nil if there are none.
+    package func refusals(of ids: [BucketID]) -> RefusalHistory? {
+        RefusalHistory(merging: ids.compactMap { id in withTable(for: id) { $0.refusals[id] } })
     }
 }

@@ -59,8 +59,11 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// The last changes of the rules that this node knows, newest first. They may be outdated, like ``rules()``.
     func ruleChanges() async -> [PastRuleChange]
 
-    /// A key's last refusals at all nodes that answer at once, newest first. Their times count from 1970.
-    func refusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal]
+    /// What the nodes that answer at once know of these keys. The times count from 1970.
+    func traces(of keys: [(rule: String, key: [UInt8])]) async -> KeyFindings
+
+    /// Who holds a key's slots, and who waits; nil if its rule has no slots. It may be outdated, like ``rules()``.
+    func slotUse(of key: [UInt8], inRule rule: String) async -> SlotUse?
 
     /// The last changes of keys that this node knows, newest first. They may be outdated, like ``rules()``.
     func keyChanges() async -> [PastKeyChange]

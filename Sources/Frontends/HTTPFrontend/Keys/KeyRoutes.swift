@@ -3,6 +3,7 @@ import HummingbirdCore
 import MillraceAccessTokens
 import MillraceAdminAPI
 import MillraceLimiterCore
+import MillraceObservations
 import MillraceRuleFiles
 import NIOCore
 
@@ -54,8 +55,8 @@ struct KeyRoutes: Sendable {
             status.noteKeptTerms(after: actions)
             if request.isReadOnly {
                 status.key = await fingerprint(of: target.key, inRule: rule)
-                let refusals: [PastRefusal] = await control.refusals(of: target.key, inRule: rule)
-                status.recentRefusals = refusals.isEmpty ? nil : refusals.map(KeyStatus.Refusal.init)
+                let trace: KeyTrace = await control.traces(of: [(rule, target.key)]).traces[0]
+                await add(trace, of: target.key, inRule: rule, to: &status)
             }
             status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
             return AdminRoutes.ok(encoding: status).marked(replayed: answer.isReplayed)
@@ -64,6 +65,16 @@ struct KeyRoutes: Sendable {
         // An error would make the caller repeat a change that is done.
         default: return AdminRoutes.ok(encoding: ["changed": 1]).marked(replayed: answer.isReplayed)
         }
+    }
+
+    /// Adds a key's refusals and slots to its state.
+    func add(_ trace: KeyTrace, of key: [UInt8], inRule name: String, to status: inout KeyStatus) async {
+        status.add(trace.refusals)
+        let rules: [VersionedRule] = await control.rules()
+        guard let concurrency = rules.place(ofRule: name).flatMap({ rules[$0].rule.concurrency }),
+            let use = await control.slotUse(of: key, inRule: name)
+        else { return }
+        status.add(use, of: concurrency, namedBy: trace)
     }
 
     /// Answers `PUT /v1/rules/{rule}/keys`.
@@ -151,7 +162,11 @@ struct KeyRoutes: Sendable {
     /// Throws if a key that has come in a URL is a credential. Its caller would otherwise go on filling logs with them.
     func checkURL(withKey key: [UInt8], ofRule rule: String) async throws(Problem) {
         guard let fingerprint = await fingerprint(of: key, inRule: rule) else { return }
-        throw .malformed(
+        throw Self.credentialInURL(ofRule: rule, named: fingerprint)
+    }
+
+    static func credentialInURL(ofRule rule: String, named fingerprint: String) -> Problem {
+        .malformed(
             "the keys of the rule '\(rule)' are credentials, and proxies log URLs",
             remedy: "send the key in the header field 'Millrace-Key', as current clients do, or name it \(fingerprint)")
     }

@@ -1,6 +1,8 @@
 import MillraceAdminAPI
 import MillraceLimiterCore
+import MillraceObservations
 import MillraceRuleFiles
+import MillraceSlots
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -45,6 +47,20 @@ extension KeyStatus {
         quota = state.terms.quotas.isEmpty ? nil : state.terms.quotas.map(TermsText.render)
     }
 
+    /// Adds the key's refusals.
+    mutating func add(_ refusals: RefusalHistory?) {
+        recentRefusals = refusals?.last.reversed().map(Refusal.init)
+        (refusalCount, refusedSince) = (refusals?.count, refusals.map { Refusal.second(of: $0.since) })
+    }
+
+    /// Adds who holds its slots. The `trace` has the names that only other nodes know.
+    mutating func add(_ use: SlotUse, of concurrency: Concurrency, namedBy trace: KeyTrace) {
+        let parties: [Party] = use.parties.map {
+            Party(client: $0.name ?? trace.partyNames[$0.id], held: $0.held, waiting: $0.waiting)
+        }
+        slots = Slots(limit: concurrency.slots, held: use.held, waiting: use.waiting, parties: parties)
+    }
+
     /// If a change has stored a plan or its end, this names the key's own terms that still override its plan.
     mutating func noteKeptTerms(after actions: [KeyRequest.Action]) {
         let changesPlan: Bool = actions.contains { action in
@@ -65,13 +81,18 @@ extension KeyStatus.Refusal {
             case .rate: ("rate", nil)
             case .block: ("block", nil)
             case .room: ("room", nil)
+            case .slots: ("slots", nil)
             case .quota(let period): ("quota", period)
             case .cap(let period): ("quota", period)
             }
-        // That is the second in which it has happened.
-        let at: String = TimeText.render(max(0, refusal.at.ns) / 1_000_000_000 * 1_000_000_000)
-        self.init(at: at, refusedBy: limit, per: period.map(QuotaText.render), cost: refusal.cost)
+        self.init(
+            at: Self.second(of: refusal.at), refusedBy: limit, per: period.map(QuotaText.render), cost: refusal.cost)
         if case .cap = refusal.cause { capped = true }
+    }
+
+    /// The second in which something has happened.
+    fileprivate static func second(of time: ClockTime) -> String {
+        TimeText.render(max(0, time.ns) / 1_000_000_000 * 1_000_000_000)
     }
 }
 

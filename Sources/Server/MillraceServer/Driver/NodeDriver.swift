@@ -742,18 +742,19 @@ extension NodeDriver: KeyHandler {
         schedule { $0.keyRequests.append((request, origin, reply)) }
     }
 
-    /// A key's last refusals at all nodes, newest first, with times since 1970; none if the node has stopped.
-    func lastRefusals(of key: [UInt8], inRule rule: String) async -> [PastRefusal] {
-        let answer: EventLoopFuture<[PastRefusal]> = loop.flatSubmit { [self] in
-            guard !isStopped else { return loop.makeSucceededFuture([]) }
-            let (promise, now) = (loop.makePromise(of: [PastRefusal].self), SystemClock.now())
+    /// What all nodes know of some keys, with times since 1970; nil if the node has stopped.
+    func traces(of keys: [KeyIdentities]) async -> KeyFindings? {
+        let answer: EventLoopFuture<KeyFindings?> = loop.flatSubmit { [self] in
+            guard !isStopped else { return loop.makeSucceededFuture(nil) }
+            let (promise, now) = (loop.makePromise(of: KeyFindings?.self), SystemClock.now())
             let lead: Int64 = wallClock.now - now.ns
-            refusals.ask(about: key, inRule: rule, path: path, transport: transport, now: now) { found in
-                promise.succeed(found.map { $0.moved(by: lead) })
+            refusals.ask(about: keys, runtime, transport: transport, now: now) { found in
+                promise.succeed(
+                    found.map { KeyFindings(traces: $0.traces.map { $0.moved(by: lead) }, isComplete: $0.isComplete) })
             }
             return promise.futureResult
         }
-        return (try? await answer.get()) ?? []
+        return try? await answer.get()
     }
 
     /// The last changes of keys, newest first; none if the node has stopped.
@@ -764,9 +765,7 @@ extension NodeDriver: PeerTransportDelegate {
     func received(_ message: ArraySlice<UInt8>, from peer: NodeID) throws {
         if WatchMessage.isOne(message) { return try observer.receive(message, from: peer, now: SystemClock.now()) }
         if RefusalMessage.isOne(message) {
-            return try refusals.receive(
-                message, from: peer, path: path, transport: transport, format: runtime.view.format,
-                now: SystemClock.now())
+            return try refusals.receive(message, from: peer, runtime, transport: transport, now: SystemClock.now())
         }
         if DemandNotice.isOne(message) { return try receive(notice: message, from: peer) }
         if RecordingMessage.isOne(message) { return try recorder.receive(message, from: peer, now: SystemClock.now()) }

@@ -17,9 +17,9 @@ import WriteAheadLog
 extension Node {
     public func metricsText() async -> String {
         let figures = try? await driver.withRuntime { runtime, _ in
-            (runtime.view, runtime.accountFigures, runtime.journalFigures)
+            (runtime.view, runtime.accountFigures, runtime.journalFigures, runtime.slotsByRule)
         }
-        guard let (view, accounts, journal) = figures,
+        guard let (view, accounts, journal, slots) = figures,
             let (transport, connected) = try? await driver.transportStatistics(),
             let traffic = try? await driver.trafficFigures()
         else { return "" }
@@ -29,6 +29,11 @@ extension Node {
         metrics.add(view)
         metrics.add(accounts)
         metrics.add(journal)
+        for (rule, held, waiting) in slots {
+            metrics.gauge("millrace_slots_held", "Slots that are taken in the cluster.", held, "rule=\"\(rule)\"")
+            metrics.gauge(
+                "millrace_slots_waiting", "Callers that wait for a slot in the cluster.", waiting, "rule=\"\(rule)\"")
+        }
         metrics.add(view.ownerCounters)
         metrics.add(view.holderCounters)
         metrics.add(view.lenderCounters, transport)
@@ -40,6 +45,7 @@ extension Node {
             driver.unsupportedRequests.withLock { $0 }, plainCommands: driver.plainCommandCount.load(ordering: .relaxed)
         )
         metrics.add(traffic, inPlace: path.decisionsByRule, overloads: path.overloads.byRule)
+        metrics.add(rejectedCalls)
         metrics.add(takeoversOf: view.ownerCounters, syncsOf: driver.logStatistics)
         metrics.add(
             BudgetsUsed(

@@ -1,3 +1,4 @@
+import MillraceConnections
 import MillraceLimiterCore
 import MillraceOwners
 import WriteAheadLog
@@ -41,9 +42,7 @@ extension MetricsText {
                         count, "rule=\"\(rule)\",outcome=\"\(outcome)\",by=\"\(by)\"")
                 }
             }
-            counter(
-                "millrace_rejected_total", "Calls that got no verdict. A batch that was refused unread counts as one.",
-                overloads[rule] ?? 0, "rule=\"\(rule)\",reason=\"overloaded\"")
+            addRejected(overloads[rule] ?? 0, "rule=\"\(rule)\",reason=\"overloaded\"")
             counter(
                 "millrace_client_tokens_total", "Tokens that embedded clients spent without asking.",
                 here[rule]?.clientTokens ?? 0, "rule=\"\(rule)\"")
@@ -61,6 +60,19 @@ extension MetricsText {
             "millrace_clock_bracket_seconds",
             "The widest bracket of an owner's clock that was read in the last minute.",
             Double(traffic.widestBracket) / 1e9)
+    }
+
+    /// Adds the callers' mistakes. They have no rule, since a caller can send any number of names.
+    mutating func add(_ rejected: RejectedCalls) {
+        for reason in RejectedCalls.Reason.allCases {
+            addRejected(rejected.count(of: reason), "reason=\"\(reason.rawValue)\"")
+        }
+    }
+
+    private mutating func addRejected(_ count: UInt64, _ labels: String) {
+        counter(
+            "millrace_rejected_total", "Calls that got no verdict. A batch that was refused unread counts as one.",
+            count, labels)
     }
 
     mutating func add(takeoversOf owner: Owner.Counters, syncsOf log: LogStatistics) {

@@ -11,8 +11,9 @@ import MillraceTerminalOutput
 struct KeyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "key",
-        abstract: "List, show, reset, block or erase keys, set their plans and terms, or grant or refund tokens.",
+        abstract: "Find, list, show, reset, block or erase keys, set their plans and terms, or grant or refund tokens.",
         discussion: """
+              millrace key find user:42
               millrace key show api user:42
               millrace key block api user:42 1h
               millrace key plan api user:42 pro
@@ -28,7 +29,8 @@ struct KeyCommand: AsyncParsableCommand {
             a command fails without knowing its result, it prints the --id to repeat it with.
             """,
         subcommands: [
-            List.self, Show.self, Reset.self, Block.self, Unblock.self, StorePlan.self, SetTerms.self, Grant.self,
+            Find.self, List.self, Show.self, Reset.self, Block.self, Unblock.self, StorePlan.self, SetTerms.self,
+            Grant.self,
             Refund.self, Delete.self, Load.self, History.self,
         ])
 

@@ -20,7 +20,7 @@ enum KeyStatusText {
         if let until = status.blockedUntil { rows.append(["blocked", "until \(time(until, from: now))"]) }
         if !terms(of: status).isEmpty { rows.append(["own terms", terms(of: status).joined(separator: ", ")]) }
         if let credits = status.credits, credits > 0 { rows.append(["credits", number(credits)]) }
-        if status.limits.isEmpty { rows.append(["limits", "none"]) }
+        if status.limits.isEmpty, status.slots == nil { rows.append(["limits", "none"]) }
         for limit in status.limits {
             let left: String = "\(number(limit.remaining)) of \(number(limit.limit)) left"
             let wait: String = span(seconds: Double(limit.resetAfterMs) / 1000)
@@ -41,16 +41,48 @@ enum KeyStatusText {
                 rows.append(["overage", number(overage) + allowed])
             }
         }
-        for (i, refusal) in (status.recentRefusals ?? []).enumerated() {
-            let text: String = "\(time(refusal.at)): \(count(refusal.cost, "token")), \(reason(for: refusal))"
-            rows.append([i == 0 ? "refused" : "", text])
+        for (name, texts) in [("slots", status.slots.map(lines) ?? []), ("refused", refusals(of: status))] {
+            rows += texts.enumerated().map { [$0 == 0 ? name : "", $1] }
         }
         return TextTable(rows: rows).lines
+    }
+
+    /// A key under each rule that knows it.
+    static func lines(_ found: KeyMatches, now: Date) -> [String] {
+        guard !found.matches.isEmpty else {
+            return ["no rule knows this key: it is misspelt, or its tokens have refilled and no refusal is remembered"]
+        }
+        let parts: [[String]] = found.matches.map { [name(of: $0.key, in: $0.rule)] + lines($0.state, now: now) }
+        return Array(parts.joined(separator: [""]))
+    }
+
+    private static func lines(of slots: KeyStatus.Slots) -> [String] {
+        let (held, waiting): (Int, Int) = slots.parties.reduce((slots.held, slots.waiting)) {
+            ($0.0 &- $1.held, $0.1 &- $1.waiting)
+        }
+        let parties: [String] = slots.parties.map { party in
+            let name: String =
+                party.client.map { $0.isEmpty ? "callers without a name" : "'\($0)'" }
+                ?? "a name that no node remembers"
+            return "\(name): \(number(party.held)) held, \(number(party.waiting)) waiting"
+        }
+        return ["\(number(slots.held)) of \(number(slots.limit)) held, \(number(slots.waiting)) waiting"] + parties
+            + (held > 0 || waiting > 0 ? ["others: \(number(held)) held, \(number(waiting)) waiting"] : [])
+    }
+
+    private static func refusals(of status: KeyStatus) -> [String] {
+        let last: [String] = (status.recentRefusals ?? []).map { refusal in
+            let asked: String = count(refusal.cost, refusal.refusedBy == "slots" ? "slot" : "token")
+            return "\(time(refusal.at)): \(asked), \(reason(for: refusal))"
+        }
+        guard let all = status.refusalCount, all > last.count, let since = status.refusedSince else { return last }
+        return ["\(count(all, "call")) since \(time(since)). The last \(last.count):"] + last
     }
 
     private static func reason(for refusal: KeyStatus.Refusal) -> String {
         switch refusal.refusedBy {
         case "room": "for lack of memory for new keys"
+        case "slots": "since all were taken"
         case _ where refusal.capped == true: "for lack of overage" + (refusal.per.map { " per \($0)" } ?? "")
         default: "by its \(refusal.refusedBy)" + (refusal.per.map { " per \($0)" } ?? "")
         }

@@ -8,6 +8,10 @@ let scopes;
 const mayChange = (kind, rule) => !scopes || scopes.some(scope => scope === 'admin'
   || scope.startsWith(kind + ':') && `${kind}:${rule}`.startsWith(scope));
 
+// The prefixes of the rules that a team's token may watch; undefined if the token may watch all rules.
+const teamPrefixes = () => !scopes || scopes.includes('read') || scopes.includes('admin') ? undefined
+  : scopes.filter(scope => scope.startsWith('read:')).map(scope => scope.slice('read:'.length));
+
 // Without access tokens, the history of changes has this name as their author.
 const headers = () => token ? {Authorization: 'Bearer ' + token} : {'Millrace-User': 'page'};
 
@@ -26,10 +30,10 @@ function request(path, options) {
 }
 
 // Returns the response if it is a success. Otherwise it throws an error with the node's explanation, the problem's
-// `type` and the `status`, which is undefined if no answer came.
-async function call(path, {method, body, fields, seconds = 30} = {}) {
+// `type` and the `status`, which is undefined if no answer came. A body that is JSON already is given as `text`.
+async function call(path, {method, body, text = JSON.stringify(body), fields, seconds = 30} = {}) {
   const response = await request(path, {
-    method, body: JSON.stringify(body), signal: AbortSignal.timeout(1000 * seconds),
+    method, body: text, signal: AbortSignal.timeout(1000 * seconds),
     headers: {...method && {'Content-Type': 'application/json'}, ...fields},
   }).catch(() => { throw new Error('this node does not answer'); });
   if (response.ok) return response;
@@ -38,6 +42,8 @@ async function call(path, {method, body, fields, seconds = 30} = {}) {
 }
 
 const get = async (path, seconds) => (await call(path, {seconds})).json();
+// Whether the cluster has refused a change of rules that it would make with `force`.
+const needsForce = error => /:(would-lose-data|rule-in-use)$/.test(error.type ?? '');
 const failure = error => 'That did not work: ' + shown(error.message);
 
 // `\xff` stands for one byte of a key.
@@ -56,7 +62,10 @@ function plainKey(key, advice) {
 
 function askForToken(problem) {
   clearTimeout(silence);
-  cluster = outage = undefined;
+  // The next token may see less.
+  cluster = outage = traffic = rules = ruleHistory = undefined;
+  samples = [];
+  sortKeys();
   put('refusal', token ? sentence(problem.detail) : '');
   showHealth({state: 'unknown', title: 'Token needed', summary: 'The state of the cluster is shown after that.'});
   $('views').hidden = true;

@@ -116,14 +116,11 @@ async function showOutcome(subject, {done, leavesTo, alsoIn = []}, answer) {
     put('outcome', text);
     return scrollTo(0, 0);
   }
-  // The answer to a change has no refusals.
-  if (answer.limits) takeStatus(subject, {...answer, recentRefusals: subject.status?.recentRefusals});
+  // The answer to a change has neither refusals nor slots.
+  const {recentRefusals, refusalCount, refusedSince, slots} = subject.status ?? {};
+  if (answer.limits) takeStatus(subject, {...answer, recentRefusals, refusalCount, refusedSince, slots});
   else await loadStatus(subject);
-  if (alsoIn.length > 0 && !leavesTo) {
-    // The key may be new in those rules.
-    for (const rule of alsoIn) subject.elsewhere.set(rule, subject.elsewhere.get(rule));
-    await loadOtherRules(subject);
-  }
+  if (alsoIn.length > 0 && !leavesTo) await loadOtherRules(subject);
   subject.result = [text, 'done'];
   loadPast(subject);
 }

@@ -123,7 +123,8 @@ const refundEditor = amountEditor('Refund tokens', 'Refund',
       + (returned < cost ? ' It had spent no more in its current windows.' : '')}));
 
 // The other rules that know the followed key.
-const otherRules = () => [...followed.elsewhere?.keys() ?? []].filter(rule => rule !== followed.rule);
+const otherRules = () => [...followed.elsewhere?.keys() ?? []]
+  .filter(rule => rule !== followed.rule && hasTokens(ruleNamed(rule) ?? {}));
 
 // The box that makes a change in another rule too.
 const alsoBox = rule => ({name: 'also-' + rule, type: 'checkbox', label: 'Also in ' + rule,

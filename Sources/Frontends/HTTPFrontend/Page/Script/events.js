@@ -5,12 +5,13 @@ const silentSeconds = 5;
 const keptMs = 15 * 60000;
 
 // What the node has sent. While `outage` says why nothing arrives, none of it is shown as the present.
-let cluster, traffic, rules, samples = [], outage;
+let cluster, traffic, rules, ruleHistory, samples = [], outage;
 let reading, silence, ruleChanges;
 
 async function loadRules() {
   try {
-    rules = (await get('/v1/rules?homes=true')).rules;
+    [{rules}, {changes: ruleHistory}] = await Promise.all(
+      [get('/v1/rules?homes=true'), get('/v1/history?top=' + mostRuleChanges)]);
   } catch {
     // The next event about the traffic tries again.
     ruleChanges = undefined;
@@ -30,8 +31,17 @@ function takeSamples(news) {
   for (const sample of samples) sample.expected = most = Math.max(most, sample.nodes);
 }
 
+// A team gets no history of the cluster's totals. Its chart has the sums of its rules since the page was opened.
+function takeTeamSample() {
+  const total = field => sum(traffic.rules.filter(rule => !rule.tries), rule => rule[field]);
+  takeSamples([{ageMs: 0, nodes: traffic.nodes.length, limitedPerSecond: total('limitedPerSecond'),
+    allowedPerSecond: total('allowedPerSecond') + total('shadowedPerSecond'),
+    unavailablePerSecond: total('unavailablePerSecond')}]);
+}
+
 function takeTraffic(value) {
   traffic = value;
+  if (teamPrefixes()) takeTeamSample();
   placeKeys();
   if (followed) refreshFollowed();
   // The newest change is not the last one if a node's clock is wrong.
@@ -69,11 +79,11 @@ async function read() {
   const query = !followed?.rule || followed.isRefused ? ''
     : '?' + new URLSearchParams({rule: followed.rule, key: followed.key});
   const response = await request('/v1/events' + query, {signal: reading.signal});
-  if (response.status === 401 || response.status === 403) return askForToken(await response.json());
+  if (response.status === 401 || response.status === 403 && !query) return askForToken(await response.json());
   if (!response.ok) {
     const {detail = 'the answer has the status ' + response.status} = await response.json().catch(() => ({}));
-    if (!query || ![400, 414, 431].includes(response.status)) throw new Error(detail);
-    // Only the key is wrong.
+    if (!query || ![400, 403, 414, 431].includes(response.status)) throw new Error(detail);
+    // Only the key is wrong, or it is another team's.
     Object.assign(followed, {reason: detail, isRefused: true});
     return;
   }

@@ -1,13 +1,15 @@
 // Loads what the cluster knows about the key whose view is open.
 
 // Each look at a key is an entry in the cluster's log. So only the chosen rule is read every second. The key's past
-// and its other rules are read every ten seconds, and a key is looked for in a limited number of rules.
-const slowRefresh = 10, probedRules = 24;
+// and its other rules are read every ten seconds.
+const slowRefresh = 10;
 
 // The key whose view is open: {key, rule, …}. If the link names no rule, `rule` is undefined until one is chosen.
 //   state, reason         what the events say about the key, or why they say nothing
 //   status, statusReason  its limits and terms, or why they could not be read
 //   elsewhere             its status in each rule that knows it, by the rule's name
+//   visitors              if it is an address: the node's matches under the key of a proxy's visitors from there
+//   searchDoubt           why those may lack a rule
 //   usage, changes        the answers about its past, with one for each period; a failed one has a `reason`
 //   similar               the keys that the reader may have meant, if no rule knows this one
 //   points                the tokens that it had left, for each second of the last minute
@@ -20,8 +22,8 @@ const followedZone = () => followed.status ? zoneOf(followedRule() ?? {}, follow
 // Opens a key. Without arguments, it closes the open one.
 function follow(key, rule) {
   if (key === followed?.key && rule === followed?.rule) return;
-  const elsewhere = key === followed?.key ? followed.elsewhere : undefined;
-  followed = key === undefined ? undefined : {key, rule, elsewhere, points: [], seconds: 0, edits: 0};
+  const {elsewhere, visitors = []} = key === followed?.key ? followed : {};
+  followed = key === undefined ? undefined : {key, rule, elsewhere, visitors, points: [], seconds: 0, edits: 0};
   if (followed) refreshFollowed();
   // The next request for events names the key.
   reading?.abort();
@@ -52,19 +54,18 @@ async function refreshFollowed() {
   subject.points = [...subject.points.slice(-60), {at: Date.now(), tokens: followedTokens()?.tokens}];
   if (subject.isLoading || document.hidden && subject.seconds > 0) return;
   subject.isLoading = true;
-  if (subject.rule === undefined) await chooseRule(subject);
+  const isSearch = subject.rule === undefined;
+  if (isSearch) await chooseRule(subject);
   if (subject.rule !== undefined) await loadStatus(subject);
-  if (subject.seconds++ % slowRefresh === 0) await Promise.all([loadPast(subject), loadOtherRules(subject)]);
+  if (subject.seconds++ % slowRefresh === 0) await Promise.all([loadPast(subject), isSearch || loadOtherRules(subject)]);
   subject.isLoading = false;
 }
 
-// Opens the rule that refuses the key, or else the first one that knows it, and puts that rule into the link.
+// Opens the rule that has refused the key last, or else the first one that knows it, and puts that rule into the link.
 async function chooseRule(subject) {
-  await loadOtherRules(subject);
-  const busy = traffic?.keys.find(({key}) => key === subject.key);
-  const rank = ([rule, status]) => refusalOf(ruleNamed(rule), subject.key, status)?.rank ?? Number.MAX_VALUE;
-  const [first] = [...subject.elsewhere].sort((a, b) => rank(a) - rank(b));
-  subject.rule = first?.[0] ?? busy?.rule ?? rulesOfKeys()[0]?.name;
+  const [first] = await loadOtherRules(subject);
+  if (first?.ofVisitors) return subject === followed && location.replace(placeOfKey(first.key, first.rule));
+  subject.rule = first?.rule ?? traffic?.keys.find(({key}) => key === subject.key)?.rule ?? rulesOfKeys()[0]?.name;
   if (subject !== followed || subject.rule === undefined) return;
   history.replaceState(null, '', placeOfKey(subject.key, subject.rule));
   reading.abort();
@@ -73,7 +74,7 @@ async function chooseRule(subject) {
 async function loadStatus(subject) {
   const {edits} = subject;
   let status;
-  let statusReason = hasTokens(ruleNamed(subject.rule) ?? {}) ? whyNoPath(subject.key) : 'its rule has no tokens';
+  let statusReason = ruleNamed(subject.rule) ? whyNoPath(subject.key) : 'there is no such rule';
   try {
     if (!statusReason) status = await get(pathOf(subject), silentSeconds);
   } catch (error) {
@@ -116,31 +117,21 @@ async function loadPast(subject) {
   show();
 }
 
-// Looks for the key in all rules once. After that, it reads only the rules that know it.
+// Asks which rules know the key, and returns the node's matches. Rules keep their places, so that no tab moves.
 async function loadOtherRules(subject) {
-  if (!subject.elsewhere) return findRules(subject);
-  const {key, elsewhere} = subject;
-  await Promise.all([...elsewhere.keys()].filter(rule => rule !== subject.rule).map(async rule => {
-    const status = await get(pathOf({rule, key}), silentSeconds).catch(() => undefined);
-    if (elsewhere.has(rule)) elsewhere.set(rule, status);
-  }));
-}
-
-// A rule knows a key that has a state or past usage there, that it refuses, or that somebody has changed there.
-async function findRules(subject) {
-  const {key} = subject, isReadable = !whyNoPath(key) && !isDown();
-  const read = path => isReadable ? get(path, silentSeconds).catch(() => undefined) : undefined;
-  const changes = (await read('/v1/keys/history?' + new URLSearchParams({key, top: mostChanges})))?.changes ?? [];
-  const isNamed = ({name}) => changes.some(change => change.rule === name) || refusalsOf(name, key) > 0;
-  const probed = rulesOfKeys().filter((rule, i) => i < probedRules || isNamed(rule)).slice(0, 2 * probedRules);
-  const answers = await Promise.all(probed.map(async rule => {
-    const there = {rule: rule.name, key}, status = await read(pathOf(there));
-    const isKnown = status && (!isBlank(status) || isNamed(rule)
-      || hasWindows(rule) && (await read(pathOf(there, '/usage') + '&per=all&partial=true'))?.usage.length > 0);
-    return isKnown ? [[rule.name, status]] : [];
-  }));
-  subject.elsewhere = new Map(answers.flat());
+  const {key, edits} = subject, isReadable = !whyNoPath(key) && !isDown();
+  const {matches = [], incomplete, reason} = !isReadable ? {}
+    : await get('/v1/key/find?key=' + encodedKey(key), silentSeconds).catch(error => ({reason: error.message}));
+  subject.elsewhere ??= new Map();
+  // The answer to a change that was made meanwhile is newer.
+  if (edits !== subject.edits) return [];
+  subject.searchDoubt = reason ?? (incomplete && 'not all nodes could be asked');
+  subject.visitors = matches.filter(match => match.ofVisitors);
+  for (const rule of subject.elsewhere.keys()) subject.elsewhere.set(rule, undefined);
+  for (const {rule, state, ofVisitors} of matches) if (!ofVisitors) subject.elsewhere.set(rule, state);
   show();
-  if (subject.elsewhere.size > 0 || !isReadable) return;
-  keysMeantBy(key).then(keys => subject.similar = keys).then(show);
+  if (matches.length === 0 && isReadable && !subject.similar) {
+    keysMeantBy(key).then(keys => subject.similar = keys).then(show);
+  }
+  return matches;
 }

@@ -47,7 +47,7 @@ function termsOf(status, rule) {
 function showTerms(status) {
   const rule = followedRule();
   // A change of plan also offers the key's other rules.
-  $('terms-card').hidden = !status || !rule || !followed.elsewhere;
+  $('terms-card').hidden = !status || !rule || hasOnlySlots(rule) || !followed.elsewhere;
   if ($('terms-card').hidden) return;
   const isEditable = mayChangeKeys(rule.name);
   $('key-actions').hidden = !isEditable;

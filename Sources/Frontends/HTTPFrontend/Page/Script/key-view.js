@@ -1,39 +1,46 @@
 // The view of one key: its rules, what it has used of its limits, and its traffic.
 
+// A key's further rules are in a list.
+const mostTabs = 12;
+
 function showKeyView() {
   const status = followedStatus();
   put('followed-name', shownKey(followed.key));
-  for (const part of [showRulesOfKey, showHint, showStanding, showLimits, showRefusals, showKeyTraffic, showTerms,
-    showUsage, showChanges]) part(status);
+  for (const part of [showRulesOfKey, showHint, showStanding, showLimits, showSlots, showRefusals, showKeyTraffic,
+    showTerms, showUsage, showChanges]) part(status);
 }
 
 // A few words about a key in one rule, such as "pro · 85 % used".
 function summaryOf(status, refusal) {
-  const [quota] = quotasOf(status);
+  const [quota] = quotasOf(status), {slots, refusalCount} = status;
   const usage = refusal ? 'refused: ' + refusal.brief
-    : quota?.usedPercent !== undefined ? `${quota.usedPercent} % used` : status.remaining === null ? 'unlimited'
-    : count(status.remaining) + ' left';
-  return [status.plan, usage].filter(Boolean).join(' · ');
+    : quota?.usedPercent !== undefined ? `${quota.usedPercent} % used`
+    : status.remaining !== null ? count(status.remaining) + ' left'
+    : slots ? `${exact(slots.held)} of ${plural(slots.limit, 'slot')} held` : 'unlimited';
+  return [status.plan, usage, !refusal && refusalCount && plural(refusalCount, 'refusal')].filter(Boolean).join(' · ');
 }
-
-const refusalIn = (rule, status) => refusalOf(ruleNamed(rule), followed.key, status);
 
 function showRulesOfKey(status) {
   const known = new Map(followed.elsewhere);
   if (followed.rule !== undefined) known.set(followed.rule, status);
-  list($('key-rules'), [...known], ([rule]) => placeOfKey(followed.key, rule), ([rule]) => {
-    const tab = link(make('b', '', shown(rule)), placeOfKey(followed.key, rule));
+  const own = [...known].map(([rule, state]) => ({rule, state, key: followed.key}))
+    .filter(({rule}, i) => i < mostTabs || rule === followed.rule);
+  const tabs = [...own, ...followed.visitors.slice(0, mostTabs)];
+  list($('key-rules'), tabs, ({key, rule}) => placeOfKey(key, rule), ({key, rule, ofVisitors}) => {
+    const tab = link(make('b', '', shown(rule) + (ofVisitors ? `, as ${shownKey(key)}` : '')), placeOfKey(key, rule));
     tab.append(make('span', 'note'));
     return tab;
-  }, (tab, [rule, status]) => {
-    tab.ariaCurrent = rule === followed.rule ? 'page' : null;
-    const isKnown = status && !outage && !isDown(), refusal = isKnown && refusalIn(rule, status);
+  }, (tab, {key, rule, state, ofVisitors}) => {
+    tab.ariaCurrent = rule === followed.rule && !ofVisitors ? 'page' : null;
+    const isKnown = state && !outage && !isDown(), refusal = isKnown && refusalOf(ruleNamed(rule), key, state);
     tab.className = refusal ? 'refuses' : '';
-    set(tab.lastChild, isKnown ? summaryOf(status, refusal) : '\u00a0');
+    set(tab.lastChild, isKnown ? summaryOf(state, refusal) : '\u00a0');
   });
-  const others = rulesOfKeys().map(rule => rule.name).filter(name => !known.has(name));
-  offer($('other-rule'), [['In another rule', ''], ...others.map(name => [name])]);
-  $('other-rule').hidden = others.length === 0;
+  const further = [...known.keys()].filter(name => !own.some(({rule}) => rule === name));
+  const others = [...rulesOfKeys(), ...(rules ?? []).filter(hasOnlySlots)].filter(({name}) => !known.has(name));
+  offer($('other-rule'), [[further.length > 0 ? `In ${exact(further.length)} more` : 'In another rule', ''],
+    ...further.map(name => [name]), ...others.map(({name}) => [further.length > 0 ? name + ' (unused)' : name, name])]);
+  $('other-rule').hidden = further.length + others.length === 0;
 }
 
 const isAboutToBeBlocked = status => followedRule()?.blockFor && status?.limits.some(isUsedUp);
@@ -41,7 +48,9 @@ const isAboutToBeBlocked = status => followedRule()?.blockFor && status?.limits.
 function hintAbout(status) {
   if (status?.visitorKey) return 'Behind a reverse proxy, visitors from this address have the key';
   if (isBlank(status) && followed.elsewhere?.has(followed.rule) === false) {
-    return followed.elsewhere.size > 0 ? `No usage, plan or block is stored for this key in ${followed.rule}.`
+    if (followed.searchDoubt) return `Other rules may know this key: ${shown(followed.searchDoubt)}.`;
+    return followed.elsewhere.size + followed.visitors.length > 0
+      ? `No usage, plan or block is stored for this key in ${followed.rule}.`
       : 'No usage, plan or block is stored for this key. ' + (followed.similar?.length ? 'Did you mean:'
       : 'Check its spelling.');
   }
@@ -83,7 +92,8 @@ const nameOfQuota = quota => `Quota per ${period(quota.per)}${quota.sliding ? ',
 // The view leads with the longest quota, since that is what a customer pays for. A key without one leads with its rate.
 function showStanding(status) {
   const [quota] = quotasOf(status), left = followedTokens(), doubt = doubtAboutFollowed();
-  const isUnlimited = status?.limits.length === 0, refusal = refusalIn(followed.rule, status);
+  const isUnlimited = status?.limits.length === 0, refusal = refusalOf(followedRule(), followed.key, status);
+  $('standing-card').hidden = Boolean(status) && hasOnlySlots(followedRule() ?? {});
   put('h-standing', quota ? nameOfQuota(quota) : left && !isUnlimited ? 'Rate' : 'Limits');
   put('followed-alarm', status?.blockedUntil ? 'Blocked until ' + dayAndClock(status.blockedUntil, followedZone())
     : refusal ? `Its requests are refused: ${refusal.text}.` : '');
@@ -121,6 +131,7 @@ function showLimits(status) {
 }
 
 function describeRefusal({refusedBy, per, capped, cost}) {
+  if (refusedBy === 'slots') return 'A request for a slot, refused since all were taken';
   const reason = {room: 'for lack of memory for new keys'}[refusedBy]
     ?? (capped ? 'for lack of overage' : `by its ${refusedBy}`) + (per ? ' per ' + period(per) : '');
   return `A request for ${plural(cost, 'token')}, refused ${reason}`;
@@ -129,6 +140,8 @@ function describeRefusal({refusedBy, per, capped, cost}) {
 function showRefusals(status) {
   const refusals = status?.recentRefusals ?? [];
   $('refusals-card').hidden = refusals.length === 0;
+  put('refusal-count', !(status?.refusalCount > refusals.length) ? '' : `${plural(status.refusalCount, 'request')} `
+    + `refused since ${dayAndClock(status.refusedSince, followedZone(), {second: '2-digit'})}`);
   // Two refusals can be alike, so the rows go by their place.
   list($('refusals'), [...refusals.keys()], String, () => make('li', '', make('span'), make('span', 'note')),
     (row, i) => {

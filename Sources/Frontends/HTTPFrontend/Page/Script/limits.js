@@ -2,6 +2,7 @@
 
 const hasAccounts = rule => Boolean(rule.quota?.length || rule.plans || rule.blockFor);
 const hasTokens = rule => Boolean(rule.rate) || hasAccounts(rule);
+const hasOnlySlots = rule => Boolean(rule.concurrency) && !hasTokens(rule);
 
 function quotaOf({tokens, per, timeZone = 'UTC', startDay = 1, startMonth = 1, sliding}) {
   const start = [1, 'monday'].includes(startDay) && startMonth === 1 ? ''
@@ -68,8 +69,8 @@ const quotasOf = status => (status?.limits ?? []).filter(limit => limit.kind ===
     tokens: limit.limit - (limit.credits ?? 0) - (limit.fromCredits ?? 0) - (limit.overageLimit ?? 0)}))
   .sort((a, b) => lengthOf(b.per) - lengthOf(a.per));
 
-// Why a rule refuses a key, as {brief, text, rank}; undefined if it does not. A lower rank lasts longer. A key with
-// tokens left is refused too if its requests cost more, which only the traffic shows.
+// Why a rule refuses a key, as {brief, text}; undefined if it does not. The reason that lasts longest counts. A key
+// with tokens left is refused too if its requests cost more, which only the traffic shows.
 function refusalOf(rule, key, status) {
   if (!status || !rule || rule.shadow) return undefined;
   const spent = quotasOf(status).find(isUsedUp), perSecond = refusalsOf(rule.name, key);
@@ -79,13 +80,14 @@ function refusalOf(rule, key, status) {
     spent && (spent.overageLimit ? ['overage used up', 'its overage is used up']
       : spent.tokens === 0 ? ['no credits', 'it has no credits']
       : ['quota used up', `the quota per ${period(spent.per)} is used up`]),
+    status.slots?.held >= status.slots?.limit && ['no slots', 'all its slots are taken'],
     perSecond > 0 && rule.concurrency && status.remaining !== 0 && ['no slots', 'it has too few slots or tokens left'],
     isNearRate && (status.remaining === 0 || perSecond > 0) && ['over its rate', 'it is over its rate'],
     perSecond > 0 && status.remaining !== null
       && ['too few tokens', `they cost more than the ${plural(status.remaining, 'token')} that it has left`],
   ];
-  const rank = reasons.findIndex(Boolean);
-  return rank < 0 ? undefined : {brief: reasons[rank][0], text: reasons[rank][1], rank};
+  const reason = reasons.find(Boolean);
+  return reason && {brief: reason[0], text: reason[1]};
 }
 
 const refusalsOf = (rule, key) =>
@@ -96,10 +98,10 @@ const toneOf = limit => isUsedUp(limit) ? 'errors' : limit.usedPercent >= 80 ? '
 const shareOf = ({used, limit, tokens = limit, usedPercent = Infinity}) =>
   Math.min(used / tokens, (usedPercent + 1) / 100);
 
-// Whether a key has no usage, stored plan, block, terms or refusals, like one that was mistyped.
+// Whether a key has no usage, slots, stored plan, block, terms or refusals, like one that was mistyped.
 const isBlank = status => Boolean(status) && !status.planStored && !status.blockedUntil && !status.until
   && !status.credits && !status.quota && !status.startDay && !status.startMonth && !status.timeZone
-  && status.cap === undefined && !status.recentRefusals
+  && status.cap === undefined && !status.recentRefusals && !status.slots?.parties.length
   && status.limits.every(limit => !limit.used && !limit.previousUsed);
 
 // The quota whose calendar a key has for a period: that of its plan, or else the first one of its rule.

@@ -21,6 +21,7 @@ function route() {
   const query = new URLSearchParams(location.hash.slice(1));
   const key = query.has('list') && !query.has('key') ? undefined : fromAddress(query, 'key');
   $('editor').close();
+  $('rule-editor').close();
   put('outcome', '');
   follow(key, key === undefined ? undefined : query.get('rule') || undefined);
   openList(key === undefined && query.has('list') ? query : undefined);
@@ -44,7 +45,7 @@ function show() {
   $('to-cluster').ariaCurrent = isCluster ? 'page' : null;
   $('to-list').ariaCurrent = found ? 'page' : null;
   const parts = followed ? [showKeyView] : found ? [showKeyList]
-    : [showFigures, showChart, showNodes, showRules, showTrialChoices, showKeys, showTimeline];
+    : [showFigures, showChart, showNodes, showRules, showTrialChoices, showRuleChanges, showKeys, showTimeline];
   for (const part of parts) part();
 }
 

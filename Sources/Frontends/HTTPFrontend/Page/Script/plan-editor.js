@@ -80,11 +80,14 @@ function planChange({plan, begins, ends, days, date, next, thenNewWindow}, statu
   return {body, done, isOnce: body.newWindow, question};
 }
 
+// Beside the rules that know the key, a change of plan offers only the first ones.
+const offeredRules = 24;
+
 // The other rules with plans, as {rule, status}. The status is undefined if the rule does not know the key.
 function otherRulesWithPlans() {
   const {elsewhere = new Map()} = followed;
   return rulesOfKeys().filter((rule, i) => rule.plans && rule.name !== followed.rule
-    && (i < probedRules || elsewhere.has(rule.name))).map(rule => ({rule, status: elsewhere.get(rule.name)}));
+    && (i < offeredRules || elsewhere.has(rule.name))).map(rule => ({rule, status: elsewhere.get(rule.name)}));
 }
 
 // The box that makes the same change in another rule. It begins ticked if the key has the same plan in both rules.

@@ -62,7 +62,7 @@ function showRules() {
     .flatMap(rule => [rule, ...trials.filter(trial => trial.tries === rule.name)]);
   list($('rules'), matching.slice(0, ruleTable.rows), rule => rule.name, () => make('tr', '',
     make('td', '', make('span', 'name'), make('span', 'note limit'), make('span', 'note whom'),
-      make('details', 'note plans', make('summary'), make('div'))),
+      make('details', 'note plans', make('summary'), make('div')), make('button', 'link', 'Change')),
     make('td'), make('td'), make('td'),
   ), (row, rule) => {
     const [name, allowed, refused, errors] = row.children;
@@ -71,15 +71,19 @@ function showRules() {
     set(name.children[0], (rule.tries ? '↳ ' : '') + rule.name);
     set(name.children[1], (rule.tries ? 'Trial: ' : '') + limitOf(rule) + homeOf(rule));
     set(name.children[2], name.children[2].title = rule.tries ? refusedByTrial(rule) : '');
-    const folded = name.lastChild, plans = plansOf(rule);
+    const [, , , folded, button] = name.children, plans = plansOf(rule);
     folded.hidden = plans.length === 0;
     set(folded.firstChild, plural(plans.length, 'plan'));
     set(folded.lastChild, plans.join('\n'));
+    Object.assign(button, {hidden: !known.has(rule.name) || !mayChange('rules', rule.name),
+      ariaLabel: 'Change ' + rule.name, onclick: () => editRule(rule)});
     setRate(allowed, rate('allowedPerSecond'));
     setRate(refused, rate(rule.shadow || rule.tries ? 'shadowedPerSecond' : 'limitedPerSecond'),
       rule.shadow || rule.tries ? 'zero' : 'refused');
     setRate(errors, rate('unavailablePerSecond'), rule.tries ? 'zero' : 'errors');
   });
+  put('team', teamPrefixes() ? 'The traffic, rules and keys here are those of your access token: the rules that begin '
+    + `with “${teamPrefixes().join('” or “')}”.` : '');
   $('rule-filter').hidden = $('sort-rules').hidden = !isLong;
   $('no-rules').hidden = matching.length > 0;
   put('no-rules', filter ? 'No rule has that in its name.'

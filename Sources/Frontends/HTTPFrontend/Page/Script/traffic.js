@@ -23,7 +23,8 @@ function showFigures() {
   // Errors are quick, and would make a cluster that is down look fast.
   const timed = outage || isDown() ? undefined : traffic, isIdle = timed?.p99Ms === null;
   figure('p99', timed && (isIdle ? '–' : delay(timed.p99Ms)));
-  put('median', !timed ? '\u00a0' : isIdle ? 'no requests' : 'median ' + delay(timed.medianMs));
+  put('median', !timed ? '\u00a0' : isIdle ? 'no requests' : 'median ' + delay(timed.medianMs)
+    + (teamPrefixes() ? ', of all rules' : ''));
   const inForce = timed?.rules.filter(rule => !rule.tries);
   put('inplace', inForce ? percent(sum(inForce, rule => rule.inPlacePerSecond), sum(inForce, requestsOf)) : '?');
 }

@@ -44,7 +44,7 @@ async function changeTrial(change, query = '') {
     put('trial-result', await change(rule, rules.find(trial => trial.tries === name), query), 'note');
     await loadRules();
   } catch (error) {
-    const losesData = error.type === 'urn:millrace:problem:would-lose-data';
+    const losesData = needsForce(error);
     put('trial-result', losesData ? `Nothing was changed, because data would be lost. ${shown(error.message)}.`
       : failure(error), 'wrong');
     if (losesData) offerToInsist(change);
