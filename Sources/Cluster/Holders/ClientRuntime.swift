@@ -143,8 +143,12 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
                 "this node belongs to another cluster than the earlier ones: configure nodes of one cluster only")
         }
         cluster = whole.cluster.id
-        // A node that lags behind the last one sends older rules. Keep the newer ones.
-        if directory == nil || whole.version > version {
+        // A node that lags behind the last one sends older rules. Keep the newer ones. The same version has other
+        // rules if the prefixes of the client's token have changed.
+        let hasOtherRules: Bool =
+            whole.version == version
+            && directory?.rules.elementsEqual(whole.rules) { $0.rule.name == $1.rule.name } == false
+        if directory == nil || whole.version > version || hasOtherRules {
             version = whole.version
             let drift = DriftBound(partsPerBillion: whole.cluster.rho)
             holder.setDrift(drift)

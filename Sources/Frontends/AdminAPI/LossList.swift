@@ -17,6 +17,8 @@ package struct LossList: Codable, Equatable, Sendable {
     }
 
     package var losses: [Entry]
+    /// Nil unless a dry run prunes.
+    package var deleted: DeletedNames?
 
-    package init(losses: [Entry]) { self.losses = losses }
+    package init(losses: [Entry], deleted: DeletedNames? = nil) { (self.losses, self.deleted) = (losses, deleted) }
 }

@@ -11,10 +11,13 @@ extension DescriptorCheck {
     private static let maximumHits = UInt64(Quota.maximumTokens)
 
     /// Finds the limits of all descriptors of a request. Throws if it is invalid.
-    static func checks(for request: RateLimitRequest, in directory: RuleDirectory) throws(CallFailure) -> [Self] {
+    static func checks(for request: RateLimitRequest, by caller: (any DomainCaller)?, in directory: RuleDirectory)
+        throws(CallFailure) -> [Self]
+    {
         guard !request.domain.isEmpty else {
             throw CallFailure(.invalidArgument, "the domain is empty: set it in Envoy's rate limit filter")
         }
+        try caller?.authorize(domain: request.domain)
         guard (1...maximumDescriptors).contains(request.descriptors.count) else {
             throw CallFailure(
                 .invalidArgument,
@@ -23,6 +26,7 @@ extension DescriptorCheck {
         }
         let hits = Int64(max(1, request.hitsAddend))
         guard !request.domain.hasTooManyMarks, let tree = directory.domain(named: request.domain) else {
+            caller?.noteUnknown(domain: request.domain)
             return request.descriptors.map { _ in DescriptorCheck(target: .free, hits: hits) }
         }
         var matches: [DescriptorTree.Match?] = request.descriptors.map { descriptor in

@@ -36,8 +36,10 @@ struct RateLimitCheck: Exchange {
 
     private static let jointNumber: Int = DescriptorCheck.maximumDescriptors
 
-    init(_ request: RateLimitRequest, _ use: Use = .take, in directory: RuleDirectory) throws(CallFailure) {
-        descriptors = try DescriptorCheck.checks(for: request, in: directory)
+    init(_ request: RateLimitRequest, _ use: Use = .take, by caller: (any DomainCaller)?, in directory: RuleDirectory)
+        throws(CallFailure)
+    {
+        descriptors = try DescriptorCheck.checks(for: request, by: caller, in: directory)
         (self.use, drift) = (use, directory.drift)
         do { try checkMoves(in: directory) } catch { throw CallFailure(.invalidArgument, error.description) }
     }

@@ -14,6 +14,8 @@ public struct RateLimitJSON: Sendable {
         case malformed(String)
         /// The request can never succeed.
         case invalid(String)
+        /// The caller may not ask about this domain.
+        case forbidden(domain: String)
         /// Nobody can decide now.
         case undecided(String)
         /// A proxy's visitor can cause it, so the answer is ``RateLimitJSON/refusal``.
@@ -41,13 +43,13 @@ public struct RateLimitJSON: Sendable {
 
     private var check: RateLimitCheck
 
-    public init(_ body: [UInt8], on path: SharedAllowances) throws(Failure) {
+    package init(_ body: [UInt8], by caller: (any DomainCaller)? = nil, on path: SharedAllowances) throws(Failure) {
         let request: RateLimitRequest
         do { request = try RateLimitRequest(anyTextInJSON: body) } catch { throw .malformed("\(error)") }
         do throws(CallFailure) {
             guard let directory = path.directory else { throw CallFailure(.starting) }
-            check = try RateLimitCheck(request, in: directory)
-        } catch { throw Failure(error) }
+            check = try RateLimitCheck(request, by: caller, in: directory)
+        } catch { throw error.code == .permissionDenied ? .forbidden(domain: request.domain) : Failure(error) }
     }
 
     /// Submits the next calls, and returns those that only the runtime can answer; none if the verdict is ready.

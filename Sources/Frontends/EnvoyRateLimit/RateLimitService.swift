@@ -17,14 +17,18 @@ package struct RateLimitService {
     package init(path: SharedAllowances) { self.path = path }
 
     /// Decides a request from the node's table if that is possible. With `isCharge`, it reports what was used already.
-    package mutating func start(_ message: [UInt8], isCharge: Bool = false) throws(CallFailure) -> Step {
+    package mutating func start(_ message: [UInt8], isCharge: Bool = false, by caller: (any DomainCaller)? = nil)
+        throws(CallFailure) -> Step
+    {
         let request = try RateLimitRequest(anyTextIn: message)
-        return try start(RateLimitCheck(request, isCharge ? .charge : .take, in: currentDirectory()))
+        return try start(RateLimitCheck(request, isCharge ? .charge : .take, by: caller, in: currentDirectory()))
     }
 
     /// The same for a reservation.
-    package mutating func reserve(_ message: [UInt8], from address: String) throws(CallFailure) -> Step {
-        try start(ReserveExchange(message, from: address, in: currentDirectory()))
+    package mutating func reserve(_ message: [UInt8], from address: String, by caller: (any DomainCaller)? = nil)
+        throws(CallFailure) -> Step
+    {
+        try start(ReserveExchange(message, from: address, by: caller, in: currentDirectory()))
     }
 
     /// The same for the end of a reservation.

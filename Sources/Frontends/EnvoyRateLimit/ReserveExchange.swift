@@ -12,7 +12,9 @@ struct ReserveExchange: Exchange {
     /// The identifier of all reservations that match no limit. They hold nothing, so the cluster does not know them.
     static let emptyID: String = "unlimited"
 
-    init(_ message: [UInt8], from address: String, in directory: RuleDirectory) throws(CallFailure) {
+    init(_ message: [UInt8], from address: String, by caller: (any DomainCaller)?, in directory: RuleDirectory)
+        throws(CallFailure)
+    {
         let call = try ReserveRequest(message: message)
         guard call.amount > 0, !call.descriptors.contains(where: { $0.hasHitsAddend || $0.isNegativeHits }) else {
             throw CallFailure(
@@ -33,7 +35,7 @@ struct ReserveExchange: Exchange {
         id = .random(in: 1 ... .max)
         let use: RateLimitCheck.Use = .reserve(
             id: id, life: ttl * 1_000_000, address: address, billsProgress: call.onExpiry != "all")
-        check = try RateLimitCheck(request, use, in: directory)
+        check = try RateLimitCheck(request, use, by: caller, in: directory)
     }
 
     private var isOpen: Bool { check.jointDecision?.isAllowed == true && !isCancelled }

@@ -34,6 +34,8 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     /// A call that is not answered completely.
     private struct Call {
         var method: Method
+        /// Nil if the method needs no token.
+        var caller: Caller?
         var timeout: TimeAmount?
         /// Whether it reports tokens that were used already.
         var isCharge = false
@@ -85,7 +87,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private let health: HealthService
     private let logger: Logger
     private var limiter: RateLimitService
-    private var caller: CallerCheck
+    private var callers: CallerCheck
     private var allotment: BufferBudget.Allotment
     private var calls: [HTTP2StreamID: Call] = [:]
     /// The newest stream. Clients number their streams upwards.
@@ -136,7 +138,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         self.logger = logger
         health = HealthService(isReady: options.isReady, memberCount: options.memberCount)
         limiter = RateLimitService(path: path)
-        caller = CallerCheck(options.access)
+        callers = CallerCheck(options.access, rejected: options.rejectedCalls)
         allotment = BufferBudget.Allotment(of: options.budget)
     }
 
@@ -307,21 +309,23 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private func begin(_ stream: HTTP2StreamID, _ headers: HPACKHeaders) {
         do throws(CallHead.NoCall) {
             let head = try CallHead(headers)
+            var caller: Caller?
             do throws(CallFailure) {
                 guard let method = Method.byPath[head.path] else {
                     throw CallFailure(.unimplemented, "there is no method '\(head.path.prefix(200))'")
                 }
                 if method.needsToken {
-                    try caller.check(head.authorization)
+                    caller = try callers.caller(of: method, with: head.authorization, at: context?.remoteAddress)
                     if isStranger { entry?.place.recognize() }
                     isStranger = false
                 }
                 let timeout = try head.timeout.map { text throws(CallFailure) in try CallTimeout.parse(text) }
                 var call = Call(method, timeout: timeout)
-                call.isCharge = head.isCharge
+                (call.caller, call.isCharge) = (caller, head.isCharge)
                 if method == .streamQuotas { openQuotas(&call, on: stream, head.authorization) }
                 keep(call, on: stream)
             } catch {
+                caller?.note(error)
                 write(stream, .end(error, hasHead: false))
             }
         } catch {
@@ -385,9 +389,10 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         case .shouldRateLimit, .reserve, .commit:
             let step: RateLimitService.Step =
                 switch call.method {
-                case .reserve: try limiter.reserve(message, from: context?.remoteAddress?.countedAddress ?? "")
+                case .reserve:
+                    try limiter.reserve(message, from: context?.remoteAddress?.countedAddress ?? "", by: call.caller)
                 case .commit: try limiter.commit(message)
-                default: try limiter.start(message, isCharge: call.isCharge)
+                default: try limiter.start(message, isCharge: call.isCharge, by: call.caller)
                 }
             switch step {
             case .answered(let response):
@@ -430,10 +435,16 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     private func getRateLimits(
         _ message: [UInt8], of call: inout Call, on stream: HTTP2StreamID
     ) throws(CallFailure) -> Bool {
-        let reply = replier(on: stream)
-        switch gubernator.decide(try .init(message: message), reply: { reply(GubernatorGetRateLimitsResp($0)) }) {
+        let (reply, caller) = (replier(on: stream), call.caller)
+        let start: GubernatorService.Start = gubernator.decide(try .init(message: message)) { answers in
+            caller?.note(answers)
+            reply(GubernatorGetRateLimitsResp(answers))
+        }
+        switch start {
         case .notReady: throw CallFailure(.starting)
-        case .answered(let answers): respond(GubernatorGetRateLimitsResp(answers).encoded, on: stream)
+        case .answered(let answers):
+            caller?.note(answers)
+            respond(GubernatorGetRateLimitsResp(answers).encoded, on: stream)
         case .waiting: wait(&call, on: stream)
         }
         return !call.isWaiting
@@ -473,10 +484,13 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
         guard let quotas = call.quotas, !quotas.domain.isEmpty else {
             throw CallFailure(.invalidArgument, "the domain is empty: set it in Envoy's quota filter")
         }
-        // The stream may live longer than its token.
-        try caller.check(quotas.authorization)
+        // The stream may live longer than its token. If so, the check counts the call as rejected.
+        call.caller = nil
+        let caller: Caller = try callers.caller(of: call.method, with: quotas.authorization, at: context?.remoteAddress)
+        call.caller = caller
+        try caller.authorize(domain: quotas.domain)
         let isCrowded = call.messages.lastLength > QuotaReport.crowdedBytes
-        try self.quotas.report(report, domain: quotas.domain, isCrowded: isCrowded, from: quotas.stream)
+        try self.quotas.report(report, domain: quotas.domain, isCrowded: isCrowded, from: quotas.stream, by: caller)
     }
 
     /// Counts the memory of a data plane's subscriptions as that of this connection.
@@ -566,6 +580,7 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
 
     private func fail(_ call: Call, _ failure: CallFailure, on stream: HTTP2StreamID) {
         guard call.method == .shouldRateLimit, failure.isCausedByVisitor else {
+            call.caller?.note(failure)
             return write(stream, .end(failure, hasHead: call.hasHead))
         }
         logger.debug("refused without a decision", metadata: ["reason": "\(failure.message)"])

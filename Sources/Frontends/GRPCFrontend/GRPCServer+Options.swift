@@ -25,6 +25,8 @@ extension GRPCServer {
         public var shutdownTime: TimeAmount
         /// Called first for each new connection, for example to add TLS.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
+        /// Where rejected calls are counted.
+        package var rejectedCalls = RejectedCalls()
 
         public init(
             host: String = "127.0.0.1", port: Int = 9080, access: PortAccess = .open,

@@ -9,8 +9,15 @@ package struct GubernatorAnswer: Equatable, Sendable {
     package var error: String = ""
     /// Whether the key was refused because it is new, and there is no memory for it.
     package var hasNoRoom: Bool = false
+    /// Whether the request itself has caused the error.
+    package var isInvalid: Bool = false
 
     /// The answer to a request that was not decided. Gubernator says UNDER_LIMIT there, so callers that read only the
     /// status would pass.
     static func failure(_ message: String) -> GubernatorAnswer { GubernatorAnswer(isOverLimit: true, error: message) }
+
+    /// The same for a request that nobody could ever decide.
+    static func invalid(_ message: String) -> GubernatorAnswer {
+        GubernatorAnswer(isOverLimit: true, error: message, isInvalid: true)
+    }
 }

@@ -29,7 +29,7 @@ struct GubernatorCall: Sendable {
         answered.reserveCapacity(requests.count)
         for request in requests {
             do { answered.append(try add(request, in: directory, on: path, now: now, wallTime: wallTime)) } catch {
-                answered.append(.failure(error.description))
+                answered.append(.invalid(error.description))
             }
         }
     }

@@ -1,3 +1,4 @@
+import MillraceConnections
 import Synchronization
 
 /// What the RESP server counts. All counters only grow, except ``RESPCounter/openConnections``.
@@ -39,6 +40,15 @@ public enum RESPCounter: Int, CaseIterable, Sendable {
     /// Connections that were refused because there were too many.
     case refusedConnections
     case openConnections
+
+    /// Nil unless it counts callers' mistakes. Unknown commands are reported as ``UnsupportedRequests``.
+    var reasonOfRejection: RejectedCalls.Reason? {
+        switch self {
+        case .unknownRules: .unknownRule
+        case .badArguments, .aboveBurst, .longKeys: .invalidInput
+        default: nil
+        }
+    }
 
     /// The name in `INFO`.
     public var name: String {

@@ -35,6 +35,8 @@ extension RESPServer {
         public var scripts: KnownScripts = .standard
         /// Called first for each new connection, for example to add TLS.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
+        /// Where rejected calls are counted.
+        package var rejectedCalls = RejectedCalls()
 
         public init(
             host: String = "127.0.0.1", port: Int = 6380, access: PortAccess = .open,

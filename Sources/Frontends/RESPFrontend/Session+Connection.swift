@@ -1,4 +1,5 @@
 import MillraceAccessTokens
+import MillraceConnections
 
 /// The commands that Redis clients send when they connect. The replies are those of Redis 7.
 extension Session {
@@ -81,7 +82,7 @@ extension Session {
     /// Forgets who the client is. It must log in again if the node needs that.
     mutating func logOut() {
         token = nil
-        isAuthenticated = options.access.isOpen
+        clearance = options.access.isOpen ? .all : .nothing
         parser.limits = isAuthenticated ? .standard : .beforeAuthentication
     }
 
@@ -108,17 +109,22 @@ extension Session {
         let name = user.map { Session.text(parser.argument($0, in: bytes)) }.flatMap { $0 == "default" ? nil : $0 }
         if options.access.isOpen, name == nil { return true }
         guard let token = options.access.token(parser.argument(password, in: bytes), name: name) else {
-            fail("WRONGPASS invalid username-password pair or user is disabled.", .notAuthenticated)
+            refuseLogin("WRONGPASS invalid username-password pair or user is disabled.")
             return false
         }
-        guard token.allows(.decide) else {
-            fail("NOPERM the token '\(token.name)' does not have the scope 'decide'", .notAuthenticated)
+        guard !token.decides.isEmpty else {
+            refuseLogin("NOPERM " + token.refusal(lacking: .decide))
             return false
         }
         self.token = token
-        isAuthenticated = true
+        clearance = token.decides.isAll ? .all : .someRules
         parser.limits = .standard
         return true
+    }
+
+    private mutating func refuseLogin(_ text: String) {
+        noteRejection(.accessToken, text)
+        fail(text, .notAuthenticated)
     }
 
     /// `HELLO [protover [AUTH username password] [SETNAME clientname]]`

@@ -1,3 +1,4 @@
+import MillraceAccessTokens
 import MillraceConnections
 import MillraceLimiterCore
 
@@ -9,6 +10,7 @@ extension Session {
     /// Every node is a primary without replicas, since it answers all commands for all keys.
     private var infoSections: [(name: String, lines: [String])] {
         let statistics = totals.snapshot
+        let rules: Int = directory?.rules.count { token?.decides.includes($0.rule.name) != false } ?? 0
         return [
             (
                 "Server",
@@ -25,11 +27,12 @@ extension Session {
                 ]
             ),
             ("Persistence", ["loading:0"]),
-            ("Stats", RESPCounter.allCases.map { "\($0.name):\(statistics[$0])" }),
+            // They count the traffic of all rules.
+            ("Stats", clearance == .all ? RESPCounter.allCases.map { "\($0.name):\(statistics[$0])" } : []),
             ("Replication", ["role:master", "connected_slaves:0"]),
             ("Cluster", ["cluster_enabled:0"]),
             ("Sentinel", sentinelInfo),
-            ("Millrace", ["cluster_formed:\(directory == nil ? 0 : 1)", "rules:\(directory?.rules.count ?? 0)"]),
+            ("Millrace", ["cluster_formed:\(directory == nil ? 0 : 1)", "rules:\(rules)"]),
         ]
     }
 

@@ -1,3 +1,4 @@
+import MillraceConnections
 import MillraceLimiterCore
 package import MillraceSlots
 
@@ -73,7 +74,11 @@ extension Session {
         case .givenBack: output.integer(1)
         case .unknown: if case .take = request { output.null() } else { output.integer(0) }
         case .refused(.noSlots):
-            output.error("ERR no such rule, or it limits no slots; give the rule a field 'concurrency'")
+            let text: String = "ERR no such rule, or it limits no slots; give the rule a field 'concurrency'"
+            if case .take(_, let rule, _, _, _) = request {
+                noteRejection(.unknownRule, "'\(rule.prefix(80))': \(text)")
+            }
+            output.error(text)
         case .refused(.tooMany):
             output.error(
                 "ERR \(SlotTable.maximumClaims) callers have a slot or wait for one; try again when some have given theirs back"

@@ -1,5 +1,6 @@
 import MillraceAccessTokens
 import MillraceBasics
+import MillraceConnections
 package import MillraceLimiterCore
 package import MillraceSlots
 
@@ -13,6 +14,14 @@ package struct Session: ~Copyable {
         var name = ""
         var libraryName = ""
         var libraryVersion = ""
+    }
+
+    enum Clearance {
+        /// It has yet to log in.
+        case nothing
+        /// Its token has the scope `decide` only with prefixes.
+        case someRules
+        case all
     }
 
     /// The number of this connection in its ``ConnectionMailbox``: the upper half of its request numbers.
@@ -62,7 +71,8 @@ package struct Session: ~Copyable {
     var isTracking: Bool = false
     /// The keys that the last command or transaction has read for such a client.
     var trackedKeys: [[UInt8]] = []
-    var isAuthenticated: Bool
+    /// What the client may do, by the token that it has logged in with.
+    var clearance: Clearance
     /// The token that the client has logged in with.
     var token: AccessToken?
     /// The state of the node's tokens when ``token`` was checked last.
@@ -90,9 +100,11 @@ package struct Session: ~Copyable {
         self.state = state
         replies = ReplyQueue(capacity: options.maximumWaiting)
         tokenGeneration = options.access.generation
-        isAuthenticated = options.access.isOpen
+        clearance = options.access.isOpen ? .all : .nothing
         if !isAuthenticated { parser.limits = .beforeAuthentication }
     }
+
+    var isAuthenticated: Bool { clearance != .nothing }
 
     // MARK: Events
 
@@ -282,9 +294,10 @@ package struct Session: ~Copyable {
         guard arity >= 0 ? parser.argumentCount == arity : parser.argumentCount >= 0 &- arity else {
             return reject(.badArguments, wrongNumberText(command))
         }
-        guard isAuthenticated || command == .auth || command == .hello || command == .quit || command == .reset else {
-            let advice = command == .sentinel ? " Give your client the same password for Sentinels." : ""
-            return reject(.notAuthenticated, "NOAUTH Authentication required." + advice)
+        if clearance != .all, let denial = denial(of: command, bytes) {
+            // A client may send other commands to find out whether it needs to log in.
+            if command.isRequest || command.isScript { noteRejection(.accessToken, denial) }
+            return reject(.notAuthenticated, denial)
         }
         if transaction != nil, !command.endsSession { return handleInTransaction(command, bytes) }
         if onlyListens, !(command.changesSubscriptions || command.endsSession || command == .ping) {
@@ -307,6 +320,36 @@ package struct Session: ~Copyable {
             other(command, bytes)
             if output.count > mark { holdReply(from: mark) }
         }
+    }
+
+    /// The error for a command that the client may not send; nil if it may.
+    @inline(never)
+    private func denial(of command: CommandName, _ bytes: UnsafeRawBufferPointer) -> String? {
+        guard let token else {
+            if [.auth, .hello, .quit, .reset].contains(command) { return nil }
+            let advice = command == .sentinel ? " Give your client the same password for Sentinels." : ""
+            return "NOAUTH Authentication required." + advice
+        }
+        switch command {
+        case .acquire, .enter:
+            let rule: UnsafeRawBufferPointer = parser.argument(1, in: bytes)
+            guard !token.decides.includes(bytes: rule) else { return nil }
+            return "NOPERM " + token.refusal(lacking: .decide(prefix: Session.text(rule)))
+        default: return command.keys == nil ? nil : Session.denial(ofKeysWithoutRule: token)
+        }
+    }
+
+    private static func denial(ofKeysWithoutRule token: AccessToken) -> String {
+        "NOPERM \(token.refusal(lacking: .decide)), which keys without a rule need: use MR.ACQUIRE"
+    }
+
+    /// Whether a script may count in keys that belong to no rule. Adds an error if not.
+    mutating func allowsKeysWithoutRule() -> Bool {
+        guard clearance != .all, let token else { return true }
+        let denial: String = Session.denial(ofKeysWithoutRule: token)
+        noteRejection(.accessToken, denial)
+        refuse(.notAuthenticated, denial)
+        return false
     }
 
     /// Adds a reply, behind those that are still waiting.
@@ -334,7 +377,12 @@ package struct Session: ~Copyable {
 
     mutating func refuse(_ counter: RESPCounter, _ text: String) {
         counts.add(counter)
+        if let reason = counter.reasonOfRejection { noteRejection(reason, text) }
         reply { $0.error(text) }
+    }
+
+    func noteRejection(_ reason: RejectedCalls.Reason, _ error: String) {
+        options.rejectedCalls.add(reason, at: .resp, .init(error: error, token: token?.name, address: peer))
     }
 
     /// Refuses a command that could not even be started. A transaction with such a command executes nothing.

@@ -1,6 +1,7 @@
 import MillraceAccessTokens
 import MillraceAdminAPI
 import MillraceBasics
+import MillraceConnections
 import MillraceGRPCFrontend
 import MillraceHTTPFrontend
 import MillraceLimiterCore
@@ -35,6 +36,7 @@ final class FrontEnds: Service {
                 idleSeconds: Int(node.options.httpIdleTimeout.components.seconds),
                 shutdownSeconds: FrontEnds.closingSeconds)
             configuration.prepareConnection = node.files.tls?.prepare
+            configuration.rejectedCalls = node.rejectedCalls
             configuration.isReady = { node.notReadyReason == nil }
             configuration.leader = { [own = Int(node.options.node)] in
                 handler.leader.map { KnownLeader(id: Int($0.rawValue), isThisNode: Int($0.rawValue) == own) }
@@ -50,6 +52,7 @@ final class FrontEnds: Service {
                 access: node.respAccess,
                 budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.files.tls?.prepare
+            options.rejectedCalls = node.rejectedCalls
             options.scripts = node.options.redisScripts
             options.version = Node.version
             if let name = node.options.sentinelName, !options.sentinelNames.contains(name) {
@@ -70,6 +73,7 @@ final class FrontEnds: Service {
                 access: node.clientAccess, budget: node.budget,
                 isReady: { node.isReady == .ready }, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.files.tls?.prepareHTTP2
+            options.rejectedCalls = node.rejectedCalls
             options.memberCount = { await node.members().members.count }
             return GRPCServer(
                 options, path: node.path, handler: handler, network: handler, group: group, logger: node.logger)

@@ -1,4 +1,5 @@
 import MillraceAccessTokens
+import MillraceConnections
 
 /// Who may use the node's ports.
 extension Node {
@@ -18,13 +19,15 @@ extension Node {
     var clientRefusal: (@Sendable (String) -> String?)? {
         let access: PortAccess = clientAccess
         guard !access.isOpen else { return nil }
-        return { secret in
-            guard let token = access.token(secret.utf8) else {
-                return
-                    "the client's token is missing, or the node does not know it: give the client a token from the nodes' "
-                    + "token file, or their --token"
-            }
-            return token.allows(.decide) ? nil : "the token '\(token.name)' does not have the scope 'decide'"
+        return { [rejectedCalls] secret in
+            let token: AccessToken? = access.token(secret.utf8)
+            guard token?.decides.isEmpty != false else { return nil }
+            let reason: String =
+                token?.refusal(lacking: .decide)
+                ?? "the client's token is missing, or the node does not know it: give the client a token from the nodes' "
+                + "token file, or their --token"
+            rejectedCalls.add(.accessToken, at: .clients, .init(error: reason, token: token?.name, address: nil))
+            return reason
         }
     }
 }

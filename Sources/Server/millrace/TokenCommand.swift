@@ -18,13 +18,14 @@ struct TokenCommand: AsyncParsableCommand {
                 standard output, and has only a hash of it:
 
                   millrace token new web --scope decide >> tokens
-                  millrace token new deploy --scope read --scope rules:api- >> tokens
+                  millrace token new search --scope decide:search- --scope read:search- --scope rules:search- >> tokens
                   millrace serve --tokens tokens …
 
-                Scopes: decide (ask for permits), read (rules, cluster, metrics), rules:PREFIX (change the rules whose names \
-                begin like that; 'rules:' means all), keys:PREFIX (reset and block the keys of such rules, store their \
-                plans, grant them tokens), journal (read and acknowledge the journal), admin (everything). Running \
-                nodes read a changed file by themselves.
+                Scopes: decide (ask for permits), read (rules, keys, cluster, metrics), decide:PREFIX and read:PREFIX (the \
+                same for the rules whose names begin like that), rules:PREFIX (read and change such rules; 'rules:' means \
+                all), keys:PREFIX (list, reset, block and erase their keys, store their plans, grant them tokens), \
+                reset:PREFIX (only reset a key, as after a login), journal (read and acknowledge the journal), admin \
+                (everything). Running nodes read a changed file by themselves.
                 """)
 
         @Argument(help: "Whose token it is. The history of the rules shows this name.")

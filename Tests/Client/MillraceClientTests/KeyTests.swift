@@ -120,7 +120,7 @@ extension SystemTests {
                 let error = await #expect(throws: MillraceClientError.self) {
                     try await client.reset("login", key: "k")
                 }
-                #expect(error?.code == .refused && error?.message.contains("'keys:login'") == true)
+                #expect(error?.code == .refused && error?.message.contains("'reset:login'") == true)
                 #expect(try await client.keyState("login", key: "k").remaining == 2)
             }
             try await withClient(of: cluster, { $0.token = "l" }) { client in

@@ -53,6 +53,20 @@ import Testing
         for scope in [Scope.decide, .read, .journal, .rules(prefix: ""), .admin] { #expect(try allows("admin", scope)) }
     }
 
+    @Test("A prefix limits deciding, reading and resetting")
+    func prefixes() throws {
+        let token = try #require(TokenList("a \(Self.hash) decide:a- decide:b- read:c- keys:d- reset:e-").tokens.first)
+        let names: [String] = ["a-1", "b-", "c-1", "d-1", "e-1", "a", ""]
+        #expect(names.filter(token.decides.includes(_:)) == ["a-1", "b-"])
+        #expect(names.filter { token.allows(.read(prefix: $0)) } == ["c-1"])
+        #expect(names.filter { token.allows(.reset(prefix: $0)) } == ["d-1", "e-1"])
+        #expect(names.filter { token.allows(.keys(prefix: $0)) } == ["d-1"])
+        #expect(names.filter(token.knownRules.includes(_:)) == ["a-1", "b-", "c-1", "d-1", "e-1"])
+        #expect(!token.decides.isAll && token.reach(of: .rules(prefix: "")).isEmpty)
+        #expect(TokenList.line(of: token).hasSuffix(" decide:a- decide:b- read:c- keys:d- reset:e-"))
+        #expect(Scope("decide:") == nil && Scope("read:") == nil && Scope("decide:A") == nil)
+    }
+
     @Test(
         "An error names the line, and does not repeat what it says",
         arguments: [
@@ -63,7 +77,7 @@ import Testing
             ("a \(hash)", "line 1: a token has 1 to 64 scopes"),
             (
                 "a \(hash) read SECRET",
-                "line 1: scope 2 of the token is not decide, read, rules:PREFIX, keys:PREFIX, journal or admin"
+                "line 1: scope 2 of the token is not decide, decide:PREFIX, read, read:PREFIX, "
             ),
             ("a \(hash) rules:SECRET", "line 1: scope 1"),
         ])

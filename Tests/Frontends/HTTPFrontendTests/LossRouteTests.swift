@@ -33,6 +33,17 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        RuleLoss.Kind.usage(.calendar(.month, zone: .utc)), .olderUsage(.calendar(.month, zone: .utc)), .credits,
+    ])
+    func aLossOfUsageNamesTheFieldForRulesThatBillNobody(kind: RuleLoss.Kind) async throws {
+        try await Bench.run { bench in
+            bench.control.state.withLock { $0.losses = [RuleLoss(rule: "api", kind: kind)] }
+            let refusal = try await bench.call("PUT", "/v1/rules", Self.rules)
+            #expect(refusal.status == 409 && refusal.body.contains("keepWindows: 0") == (kind != .credits))
+        }
+    }
+
     @Test func onlyThoseWhoMayListKeysSeeTheirNames() async throws {
         let tokens = ["rules:", "read"].map { AccessToken(name: "t", secret: $0, scopes: [Scope($0)!]) }
         let list = try TokenList(tokens.map(TokenList.line(of:)).joined(separator: "\n"))
@@ -43,7 +54,8 @@ import Testing
             bench.control.state.withLock { $0.losses = [Self.loss] }
             let refusal: Answer = try await call("PUT", "/v1/rules", as: "rules:")
             #expect(refusal.status == 409 && refusal.body.contains("1 key") && !refusal.body.contains("ann"))
-            #expect(try await call("POST", "/v1/dry-run", as: "rules:").status == 403)
+            let own: Answer = try await call("POST", "/v1/dry-run", as: "rules:")
+            #expect(own.status == 200 && own.body.contains("1 key") && !own.body.contains("ann"), "\(own)")
             let preview: Answer = try await call("POST", "/v1/dry-run", as: "read")
             #expect(preview.status == 200 && preview.body.contains(#""examples":["ann"]"#), "\(preview)")
         }

@@ -33,6 +33,8 @@ public struct ClientFigures: Hashable, Sendable {
                 shadowed: UInt32(clamping: decisions.shadowed)))
     }
 
+    package mutating func removeCounts(ofRules isRemoved: (String) -> Bool) { counts.removeAll { isRemoved($0.rule) } }
+
     public mutating func add(delay nanoseconds: Int64) {
         if delays.count < ClientFigures.maximumDelays { delays.append(UInt32(clamping: nanoseconds / 1_000)) }
     }

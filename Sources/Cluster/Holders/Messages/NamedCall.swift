@@ -57,6 +57,9 @@ public struct NamedCall: Hashable, Sendable {
         (idempotencyKey, attempt, note) = (request.idempotencyKey, request.attempt, request.note)
     }
 
+    /// The names of its permits' rules.
+    package var rules: [[UInt8]] { permits.map(\.rule) }
+
     /// Whether it reports tokens that were used without asking.
     var isCharge: Bool { kind == .charge || wait == -1 }
 

@@ -71,10 +71,14 @@ final class QuotaService: DecisionSink, @unchecked Sendable {
     }
 
     /// Takes the message of a data plane, on any event loop.
-    func report(_ message: RateLimitQuotaUsageReports, domain: String, isCrowded: Bool, from id: QuotaStreamID)
+    func report(
+        _ message: RateLimitQuotaUsageReports, domain: String, isCrowded: Bool, from id: QuotaStreamID,
+        by caller: Caller
+    )
         throws(CallFailure)
     {
         guard let directory = path.directory else { throw CallFailure(.starting) }
+        if directory.domain(named: domain) == nil { caller.noteUnknown(domain: domain) }
         let count = message.bucketQuotaUsages.count
         guard enter(count) else {
             throw CallFailure(

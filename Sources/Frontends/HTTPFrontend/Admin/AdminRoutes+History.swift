@@ -11,9 +11,15 @@ extension AdminRoutes {
     func history(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
         let (rule, top) = try AdminRoutes.ruleAndTop(query)
         let isCurrent = await control.catchUp()
-        let changes = Array(await control.ruleChanges().filter { rule == nil || $0.name == rule }.prefix(top))
+        let reach: RuleReach = caller.seesRules
+        let changes = Array(
+            await control.ruleChanges().filter { (rule == nil || $0.name == rule) && reach.includes($0.name) }
+                .prefix(top))
         let domains = Array(
-            await control.domainChanges().filter { rule == nil || ($0.after ?? $0.before)?.name == rule }.prefix(top))
+            await control.domainChanges().filter { change in
+                guard let domain = change.after ?? change.before else { return rule == nil && reach.isAll }
+                return (rule == nil || domain.name == rule) && reach.includes(domain.ruleNamePrefix)
+            }.prefix(top))
         return try await rendering.run(for: caller) { AdminRoutes.response(changes, domains, isCurrent: isCurrent) }
     }
 

@@ -1,6 +1,7 @@
 import HTTPTypes
 import HummingbirdCore
 import MillraceAdminAPI
+import MillraceDescriptors
 import MillraceLimiterCore
 import MillraceRuleFiles
 import NIOCore
@@ -9,13 +10,22 @@ import NIOCore
 extension AdminRoutes {
     /// Answers `POST /v1/dry-run`. It has a path of its own, since a node that does not know a parameter of
     /// `PUT /v1/rules` would apply the rules.
-    func dryRun(_ head: HTTPRequest, _ body: ByteBuffer, for caller: Caller) async throws(Problem) -> Response {
+    func dryRun(_ head: HTTPRequest, _ query: [(name: String, value: String)], _ body: ByteBuffer, for caller: Caller)
+        async throws(Problem) -> Response
+    {
+        let pruned: String? = try AdminRoutes.prunedPrefix(query)
+        if let pruned { try caller.needToSee(rule: pruned) }
         let set: RuleSet = try await ruleSet(head, body, of: caller)
+        for name in set.domains.map(\.ruleNamePrefix) + set.rules.map(\.name) + set.rules.compactMap(\.tries) {
+            try caller.needToSee(rule: name)
+        }
+        let leftovers: Leftovers? = try await leftovers(of: set, prefix: pruned)
         let losses: [RuleLoss]
-        do { losses = try await control.losses(applying: set.parts, deleting: Leftovers()) } catch {
+        do { losses = try await control.losses(applying: set.parts, deleting: leftovers ?? Leftovers()) } catch {
             throw AdminRoutes.problem(error)
         }
-        return AdminRoutes.ok(encoding: LossList(losses: losses.map { LossList.Entry($0, for: caller) }))
+        let entries: [LossList.Entry] = losses.map { LossList.Entry($0, for: caller) }
+        return AdminRoutes.ok(encoding: LossList(losses: entries, deleted: leftovers.map(DeletedNames.init)))
     }
 
     /// Whether a request says that its change may lose data.
@@ -31,11 +41,19 @@ extension AdminRoutes {
     static func problem(_ error: ControlError, for caller: Caller) -> Problem {
         guard !error.losses.isEmpty else { return problem(error) }
         let entries: [LossList.Entry] = error.losses.map { LossList.Entry($0, for: caller) }
+        let advice: String =
+            error.losses.contains { loss in
+                switch loss.kind {
+                case .usage, .olderUsage: true
+                default: false
+                }
+            }
+            ? ". If a rule bills nobody, give it 'keepWindows: 0': then its usage holds up no later change" : ""
         return Problem(
             status: .conflict, name: "would-lose-data", title: "The change would lose data",
             detail: ControlError.list(entries.map(\.text)),
             remedy: "nothing was changed: keep what the keys need, or change those keys first. If it may go, export "
-                + "the usage, and send it again with '?force=true'",
+                + "the usage, and send it again with '?force=true'" + advice,
             members: [("losses", String(buffer: AdminJSON.encode(entries)))])
     }
 }

@@ -31,17 +31,29 @@ struct AdminRoutes: Sendable {
         return AdminRoutes.ok(encoding: ["ready": true])
     }
 
-    func metrics() async -> Response {
-        AdminRoutes.ok(
-            ByteBuffer(string: await control.metricsText()), type: "text/plain; version=0.0.4; charset=utf-8")
+    func metrics(for caller: Caller) async -> Response {
+        let text: String = await control.metricsText()
+        return AdminRoutes.ok(
+            ByteBuffer(string: TeamView(caller.reads)?.metrics(text) ?? text),
+            type: "text/plain; version=0.0.4; charset=utf-8")
     }
 
-    func cluster() async -> Response { AdminRoutes.ok(encoding: await control.clusterStatus()) }
+    func cluster(for caller: Caller) async -> Response {
+        let status: ClusterStatus = await control.clusterStatus()
+        return AdminRoutes.ok(encoding: TeamView(caller.reads)?.status(status) ?? status)
+    }
 
-    func hotKeys(_ query: [(name: String, value: String)]) async throws(Problem) -> Response {
+    func hotKeys(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
         let (rule, top) = try AdminRoutes.ruleAndTop(query)
-        if let rule { _ = try await find(rule) }
-        return AdminRoutes.ok(encoding: ["keys": await control.hotKeys(rule: rule, top: top).map(Answers.Key.init)])
+        if let rule {
+            try caller.need(.read(prefix: rule))
+            _ = try await find(rule, for: caller)
+        }
+        let reach: RuleReach = caller.reads
+        let searched: Int = rule == nil && !reach.isAll ? AdminRoutes.maximumKeys : top
+        let keys: [HotKey] = await control.hotKeys(rule: rule, top: searched)
+            .filter { rule != nil || reach.includes($0.rule) }
+        return AdminRoutes.ok(encoding: ["keys": keys.prefix(top).map(Answers.Key.init)])
     }
 
     // MARK: Rules
@@ -53,7 +65,7 @@ struct AdminRoutes: Sendable {
             throw .malformed("the parameter 'homes' is '\(homes.prefix(60))'", remedy: "use true or false")
         }
         let isCurrent = await control.catchUp()
-        let rules = await control.rules()
+        let rules = await control.rules().filter { [reach = caller.seesRules] in reach.includes($0.rule.name) }
         let inLog: [String: String]? = showsHomes ? await control.rulesInLog() : nil
         return try await rendering.run(for: caller) {
             var json = JSONText()
@@ -68,7 +80,7 @@ struct AdminRoutes: Sendable {
 
     func getRule(_ name: String, for caller: Caller) async throws(Problem) -> Response {
         let isCurrent = await control.catchUp()
-        let rule = try await find(name)
+        let rule = try await find(name, for: caller)
         let text = try await rendering.run(for: caller) { AdminRoutes.json(rule) }
         return AdminRoutes.ok(
             ByteBuffer(string: isCurrent ? text : text.dropLast() + ",\"stale\":true}"), type: "application/json")
@@ -91,11 +103,11 @@ struct AdminRoutes: Sendable {
         return rules.flatMap { rule in inLog[rule.name].map(rule.warnings(afterMoveFor:)) ?? [] }
     }
 
-    private func find(_ name: String) async throws(Problem) -> VersionedRule {
+    private func find(_ name: String, for caller: Caller) async throws(Problem) -> VersionedRule {
         let rules = await control.rules()
         if let rule = rules.first(where: { $0.rule.name == name }) { return rule }
-        let near = NearestName.near(name, among: rules.map(\.rule.name), limit: 5)
-        throw .unknownRule(name, near: near)
+        let known: [String] = rules.map(\.rule.name).filter(caller.knownRules.includes(_:))
+        throw .unknownRule(name, near: NearestName.near(name, among: known, limit: 5))
     }
 
     func putRule(_ name: String, _ body: ByteBuffer, by caller: Caller, force: Bool) async throws(Problem) -> Response {
@@ -136,7 +148,7 @@ struct AdminRoutes: Sendable {
             throw AdminRoutes.problem(error, for: caller)
         }
         if !wasThere {
-            _ = try await find(name)
+            _ = try await find(name, for: caller)
             // Somebody has added the rule again meanwhile.
             throw Problem(
                 status: .conflict, name: "changed-meanwhile", title: "The rule changed meanwhile",

@@ -10,6 +10,8 @@ extension Answers {
         let version: UInt64
         /// Nil if there are none.
         let warnings: [String]?
+        /// Nil unless the request prunes.
+        let deleted: DeletedNames?
     }
 
     struct RolledBack: Encodable {

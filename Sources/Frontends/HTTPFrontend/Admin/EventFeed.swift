@@ -25,6 +25,17 @@ actor EventFeed {
 
     init(control: any NodeControl) { self.control = control }
 
+    /// The part of the latest snapshot that a team sees. It has no history, which adds up all rules.
+    func current(for team: TeamView) async -> Picture {
+        _ = await current()
+        var part = Picture()
+        if let status { part.cluster = AdminJSON.event("cluster", team.status(status)) }
+        if let traffic, !traffic.nodes.isEmpty {
+            part.traffic = AdminJSON.event("traffic", Answers.Traffic(team.traffic(traffic)))
+        }
+        return part
+    }
+
     /// The latest snapshot. While a new one is being built, other readers get the previous one.
     func current() async -> Picture {
         let now = ContinuousClock.now

@@ -35,6 +35,7 @@ final class EventRoutes: Sendable {
 
     func events(_ query: [(name: String, value: String)], for caller: Caller) throws(Problem) -> Response {
         let key = try EventRoutes.followedKey(query)
+        if let key { try caller.need(.read(prefix: key.rule)) }
         guard readers.load(ordering: .relaxed) < EventRoutes.maximumReaders else { throw EventRoutes.tooManyReaders }
         var fields = HTTPFields()
         fields[.contentType] = "text/event-stream"
@@ -46,7 +47,7 @@ final class EventRoutes: Sendable {
                 defer { readers.subtract(1, ordering: .relaxed) }
                 // Other readers may have connected since the check above.
                 if readers.add(1, ordering: .relaxed).newValue <= EventRoutes.maximumReaders {
-                    try await write(to: &writer, following: key)
+                    try await write(to: &writer, following: key, for: TeamView(caller.reads))
                 }
                 try await writer.finish(nil)
             })
@@ -54,12 +55,14 @@ final class EventRoutes: Sendable {
 
     /// Writes until the node stops or the client disconnects, which makes the write throw.
     @concurrent
-    private func write(to writer: inout any ResponseBodyWriter, following key: FollowedKey?) async throws {
+    private func write(to writer: inout any ResponseBodyWriter, following key: FollowedKey?, for team: TeamView?)
+        async throws
+    {
         var last = EventFeed.Picture()
         var lastKey = ByteBuffer()
         var trafficDue = ContinuousClock.now
         while !Task.isShuttingDownGracefully, !Task.isCancelled {
-            let picture = await feed.current()
+            let picture: EventFeed.Picture = if let team { await feed.current(for: team) } else { await feed.current() }
             var news = ByteBuffer()
             if picture.cluster != last.cluster { news.writeImmutableBuffer(picture.cluster) }
             if picture.traffic.readableBytes > 0, trafficDue <= .now {

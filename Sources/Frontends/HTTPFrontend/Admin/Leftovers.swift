@@ -1,3 +1,4 @@
+import MillraceAdminAPI
 import MillraceDescriptors
 import MillraceLimiterCore
 import MillraceRuleFiles
@@ -18,4 +19,8 @@ public struct Leftovers: Equatable, Sendable {
         domains = stored.filter { $0.ruleNamePrefix.hasPrefix(prefix) && !named.contains(Array($0.name.utf8)) }
             .map(\.name)
     }
+}
+
+extension DeletedNames {
+    init(_ leftovers: Leftovers) { self.init(rules: leftovers.rules, domains: leftovers.domains) }
 }

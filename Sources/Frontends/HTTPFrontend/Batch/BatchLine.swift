@@ -1,3 +1,4 @@
+import MillraceAccessTokens
 import MillraceLimiterCore
 import MillraceRuleFiles
 import NIOCore
@@ -9,14 +10,16 @@ struct BatchLine {
     /// Whether that call asks for tokens. Commits, undos and charges have their own line, so no flood holds them up.
     private(set) var asksForTokens: Bool = false
     private let directory: RuleDirectory?
+    /// A caller cannot wait in the line of another team's rule.
+    private let reach: RuleReach
 
     private enum Object { case batch, call, permit }
 
     var number: UInt64 { asksForTokens ? rule : .max }
 
     /// Reads no further than the first call. What is wrong with a body is found after its turn.
-    init(of body: ByteBuffer, in directory: RuleDirectory?) {
-        self.directory = directory
+    init(of body: ByteBuffer, in directory: RuleDirectory?, within reach: RuleReach = .all) {
+        (self.directory, self.reach) = (directory, reach)
         var json = JSONScanner()
         try? read(.batch, &json, body.readableBytesUInt8Span)
     }
@@ -33,6 +36,7 @@ struct BatchLine {
                 asksForTokens = verb.is("acquire", in: body) || verb.is("reserve", in: body)
             } else if rule == 0, name.is("rule", in: body) {
                 let text: [UInt8] = try json.string(body, field: "rule").bytes(in: body)
+                guard reach.includes(bytes: text) else { return }
                 rule = directory?.bucket(rule: text.span.bytes, key: text.span.bytes)?.ruleHash ?? 0
             } else {
                 try json.skipValue(body)

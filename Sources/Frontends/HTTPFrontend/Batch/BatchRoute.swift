@@ -1,5 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
+import MillraceAccessTokens
 import MillraceLimiterCore
 import NIOCore
 
@@ -21,10 +22,13 @@ struct BatchRoute: Sendable {
 
     private var route: CallRoute
     private let loop: any EventLoop
+    private let rejections: RejectionCounter
 
     private var acquirer: Acquirer { route.acquirer }
 
-    init(acquirer: Acquirer, client channel: any Channel) {
+    init(acquirer: Acquirer, rejections: RejectionCounter) {
+        self.rejections = rejections
+        let channel: any Channel = rejections.channel
         var hasty: Acquirer = acquirer
         hasty.turn = nil
         (route, loop) = (CallRoute(acquirer: hasty, client: channel), channel.eventLoop)
@@ -46,7 +50,8 @@ struct BatchRoute: Sendable {
     /// Answers a batch when it is its turn. Returns nil if it cannot even wait for that.
     private func passDoor(with body: ByteBuffer, acceptsProblem: Bool) async throws -> Response? {
         RequestMemory.current?.handOverToDoor()
-        let (line, weight) = (BatchLine(of: body, in: acquirer.path.directory), BatchDoor.weight(of: body))
+        let line = BatchLine(of: body, in: acquirer.path.directory, within: acquirer.limitedToken?.decides ?? .all)
+        let weight: Int = BatchDoor.weight(of: body)
         let entry: BatchDoor.Entry = await acquirer.batches.enter(weight, in: line.number, on: loop)
         switch entry {
         case .entersAtOnce, .entersLate:
@@ -147,6 +152,7 @@ struct BatchRoute: Sendable {
         do {
             return try await CollectedResponse(route.respond(call.kind, of: call.reservation, call, call.body))
         } catch let problem as Problem {
+            rejections.note(problem)
             return CollectedResponse(problem)
         }
     }
@@ -159,7 +165,9 @@ struct BatchRoute: Sendable {
         var answers = BatchAnswers(count: calls.count)
         for call in calls {
             switch call {
-            case .wrong(let problem): answers.add(CollectedResponse(problem))
+            case .wrong(let problem):
+                rejections.note(problem)
+                answers.add(CollectedResponse(problem))
             case .apart: answers.add(responses.removeFirst())
             case .one(let answer, let known):
                 let decision: Decision = known ?? decided.removeFirst().decision
@@ -168,7 +176,10 @@ struct BatchRoute: Sendable {
                 } else {
                     answer.add(decision, acceptsProblem: acceptsProblem, to: &answers)
                 }
-            case .other, .recalled: reply(to: call, &decided).add(acceptsProblem: acceptsProblem, to: &answers)
+            case .other, .recalled:
+                let reply: Reply = reply(to: call, &decided)
+                if case .problem(let problem) = reply { rejections.note(problem) }
+                reply.add(acceptsProblem: acceptsProblem, to: &answers)
             }
         }
         return answers.end()

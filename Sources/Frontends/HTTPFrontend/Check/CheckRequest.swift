@@ -23,6 +23,15 @@ struct CheckRequest {
         ("/v1/check-once/", .tooManyRequests, true), ("/v1/auth-request-once/", .forbidden, true),
     ]
 
+    /// The names in ``rules``. Of too long a chain, the last one has the whole rest.
+    var names: [String] {
+        var text: String = rules
+        return text.withUTF8 { bytes in
+            bytes.split(separator: UInt8(ascii: ","), maxSplits: Chain.maximumLength, omittingEmptySubsequences: false)
+                .map { String(decoding: UnsafeBufferPointer(rebasing: $0), as: UTF8.self) }
+        }
+    }
+
     /// The proxy's id of the visitor's request; nil unless it has given just one.
     var id: String? {
         let values: [String] = hasID ? fields[HTTPField.Name.call.rawName] : []

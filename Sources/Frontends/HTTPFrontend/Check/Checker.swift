@@ -42,40 +42,54 @@ final class Checker: Sendable {
 
     /// Finds the visitor's bucket under each rule, and takes nothing. Nil if no rule counts the request.
     func chain(of request: CheckRequest, from peer: SocketAddress?) throws(Problem) -> Chain? {
-        try authorize(request.fields)
+        try authorize(request)
         guard let directory = acquirer.path.directory else { throw Acquirer.problem(.starting) }
         guard request.rules.utf8.contains(UInt8(ascii: ",")) else {
-            return try link(request.rules, of: request, from: peer, in: directory).map {
-                Chain($0, then: [], drift: directory.drift)
-            }
+            let place: Int = try Checker.place(ofRule: request.rules, in: directory)
+            let visitor: Visitor = visitor(of: request, from: peer, directory.rules[place].rule.visitors)
+            guard let link = try link(at: place, for: visitor, of: request, in: directory) else { return nil }
+            return Chain(link, then: [], drift: directory.drift)
         }
-        var links: [Chain.Link] = []
-        for name in try Checker.names(ofChain: request.rules, in: directory) {
-            if let link = try link(name, of: request, from: peer, in: directory) { links.append(link) }
+        let places: [Int] = try Checker.places(ofChain: request.names, in: directory)
+        var visitor: Visitor = visitor(of: request, from: peer, directory.rules[places[0]].rule.visitors)
+        var (first, later): (Chain.Link?, [Chain.Link]) = (nil, [])
+        for place in places {
+            // Reading the address costs as much as a decision, and most rules read it in the same way.
+            let options: VisitorOptions = directory.rules[place].rule.visitors
+            if options != visitor.options { visitor = self.visitor(of: request, from: peer, options) }
+            guard let link = try link(at: place, for: visitor, of: request, in: directory) else { continue }
+            if first == nil { first = link } else { later.append(link) }
         }
-        return links.first.map { Chain($0, then: Array(links.dropFirst()), drift: directory.drift) }
+        guard let first else { return nil }
+        return Chain(first, then: later, drift: directory.drift)
+    }
+
+    private func visitor(of request: CheckRequest, from peer: SocketAddress?, _ options: VisitorOptions) -> Visitor {
+        let visitor = Visitor(fields: request.fields, peer: peer, proxies: proxies, options: options)
+        warn(aboutProxy: peer, of: visitor)
+        return visitor
     }
 
     /// Checks what does not depend on the visitor, so that a wrong chain fails for everybody.
-    private static func names(ofChain text: String, in directory: RuleDirectory) throws(Problem) -> [String] {
-        let names: [String] = text.utf8
-            .split(separator: UInt8(ascii: ","), maxSplits: Chain.maximumLength, omittingEmptySubsequences: false)
-            .map { String(decoding: $0, as: UTF8.self) }
+    private static func places(ofChain names: [String], in directory: RuleDirectory) throws(Problem) -> [Int] {
         guard names.count <= Chain.maximumLength else {
             throw invalidChain("it has more than \(Chain.maximumLength) rules", remedy: "name fewer rules")
         }
-        for (i, name) in names.enumerated() {
+        var places: [Int] = []
+        places.reserveCapacity(names.count)
+        for name in names {
             let place: Int = try place(ofRule: name, in: directory)
-            guard !names[..<i].contains(name) else {
+            guard !places.contains(place) else {
                 throw invalidChain("it has rule '\(name)' twice", remedy: "name each rule once")
             }
-            guard i == names.count - 1 || !directory.rules[place].rule.isMeter else {
+            places.append(place)
+            guard places.count == names.count || !directory.policies[place].isMeter else {
                 throw invalidChain(
                     "rule '\(name)' is a meter, so it would bill the requests that a later rule refuses",
                     remedy: "name at most one meter, and put it last")
             }
         }
-        return names
+        return places
     }
 
     private static func place(ofRule name: String, in directory: RuleDirectory) throws(Problem) -> Int {
@@ -84,22 +98,17 @@ final class Checker: Sendable {
     }
 
     /// Nil if the rule does not count the request.
-    private func link(_ rule: String, of request: CheckRequest, from peer: SocketAddress?, in directory: RuleDirectory)
+    private func link(at place: Int, for visitor: Visitor, of request: CheckRequest, in directory: RuleDirectory)
         throws(Problem) -> Chain.Link?
     {
-        let place: Int = try Checker.place(ofRule: rule, in: directory)
+        let rule: String = directory.rules[place].rule.name
         let source = directory.rules[place].rule.keySource
-        let visitor = Visitor(
-            fields: request.fields, peer: peer, proxies: proxies, options: directory.rules[place].rule.visitors)
-        warn(aboutProxy: peer, of: visitor)
         guard visitor.isCounted else { return nil }
-        guard directory.rules[place].rule.takesTokens else {
-            throw .onlySlots(rule, status: .internalServerError)
-        }
         let key = directory.shortened(visitor.key(from: source, isSecret: directory.rules[place].rule.hasSecretKeys))
         guard var bucket = directory.bucket(rule: rule.utf8.span.bytes, key: key.span.bytes) else {
             throw Checker.unknown(rule)
         }
+        if directory.hasOnlySlots(bucket) { throw .onlySlots(rule, status: .internalServerError) }
         if visitor.isAmbiguous(for: source), !bucket.isShadow {
             throw Checker.ambiguous("key", field: "by which requests are counted", status: request.refusal)
         }
@@ -145,16 +154,19 @@ final class Checker: Sendable {
         fields[CheckRequest.tokenField].lazy.compactMap { self.access.token($0.utf8) }.first
     }
 
-    private func authorize(_ fields: HTTPHeaders) throws(Problem) {
+    private func authorize(_ request: CheckRequest) throws(Problem) {
         guard !access.isOpen else { return }
-        guard let token = token(in: fields) else {
+        guard let token = token(in: request.fields) else {
             throw Problem(
                 status: .unauthorized, name: "unauthorized", title: "The proxy needs a token",
                 detail: "the header field '\(CheckRequest.tokenField)' is missing, or the node does not know its token",
                 remedy: "let the proxy set that field to a token with the scope 'decide'",
                 headers: [HTTPField(name: .wwwAuthenticate, value: "\(CheckRequest.tokenField) realm=\"millrace\"")])
         }
-        try Caller(token: token).need(.decide)
+        guard !token.decides.isAll else { return }
+        let caller = Caller(token: token)
+        try caller.needSome(.decide)
+        for name in request.names { try caller.need(.decide(prefix: name)) }
     }
 
     /// Visitors see the answer, so it does not suggest other rules, and is no 404, which would mean their page. It is

@@ -8,7 +8,7 @@ import NIOHTTP1
 /// Whoever asks is a proxy, wherever it runs. It could name any key in another call, so doubting it protects nothing.
 struct Visitor {
     private let fields: HTTPHeaders
-    private let options: VisitorOptions
+    let options: VisitorOptions
     /// Nil if the system does not tell it, as for a connection that has been reset.
     private(set) var address: CountedAddress?
     /// The field in which the proxy should have named an address, and has not.

@@ -1,6 +1,7 @@
 import HTTPTypes
 import HummingbirdCore
 import MillraceAdminAPI
+import MillraceConnections
 import MillraceGubernator
 import MillraceLimiterCore
 import MillraceRuleFiles
@@ -24,12 +25,13 @@ struct GubernatorRoutes: Sendable {
     // MARK: Limits
 
     /// Answers `POST /v1/GetRateLimits`.
-    func getRateLimits(_ body: ByteBuffer) async throws -> Response {
+    func getRateLimits(_ body: ByteBuffer, rejections: RejectionCounter) async throws -> Response {
         let requests: [GubernatorRequest]
         do { requests = try GubernatorScanner.scan(body.readableBytesUInt8Span) } catch {
             throw GubernatorRoutes.problem(error)
         }
         guard let answers = await service.answers(to: requests) else { throw Acquirer.problem(.starting) }
+        for answer in answers where answer.isInvalid { rejections.note(.invalidInput, answer.error) }
         var json = JSONText()
         json.object { json in
             json.name("responses")

@@ -1,4 +1,5 @@
 import HTTPTypes
+import MillraceAccessTokens
 import MillraceConnections
 import MillraceLimiterCore
 import NIOCore
@@ -38,6 +39,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var encoder: ChannelHandlerContext?
     /// The request that is being read, if it may be answered here.
     private var request: PlainRequest?
+    /// Its token, unless that may ask under all rules.
+    private var limitedToken: AccessToken?
     /// The request that the runtime decides.
     private var asked: (answer: DecisionAnswer, form: ResponseText.Form)?
     /// Its permits, if it has a list.
@@ -234,7 +237,9 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         switch part {
         case .head(let head):
             isReading = true
-            if passed == 0, !passesAll, let plain = PlainRequest(head), router.allowsDecision(plain) {
+            if passed == 0, !passesAll, let plain = PlainRequest(head),
+                router.allowsDecision(plain, limitedToken: &limitedToken)
+            {
                 request = plain
                 return
             }
@@ -314,6 +319,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     private func decide(_ request: PlainRequest, _ context: ChannelHandlerContext) {
         guard let check = request.check else {
+            if let limitedToken { return decide(request, for: limitedToken, context) }
             let step = try? router.acquirer.step(request.body, by: request.invocation, patience: request.patience)
             return follow(step, of: request, context)
         }
@@ -321,6 +327,13 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             !chain.needsPatience
         else { return passWhole(request, context) }
         follow(chain, of: request, context)
+    }
+
+    @inline(never)
+    private func decide(_ request: PlainRequest, for token: AccessToken, _ context: ChannelHandlerContext) {
+        let step = try? router.acquirer.serving(Caller(token: token))
+            .step(request.body, by: request.invocation, patience: request.patience)
+        follow(step, of: request, context)
     }
 
     private func follow(_ chain: consuming Chain, of request: PlainRequest, _ context: ChannelHandlerContext) {

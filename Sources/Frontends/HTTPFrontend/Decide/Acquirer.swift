@@ -1,5 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
+import MillraceAccessTokens
 import MillraceLimiterCore
 import MillraceRuleFiles
 import NIOCore
@@ -17,6 +18,8 @@ struct Acquirer: Sendable {
     var findsOnlyRepeats: Bool = false
     /// Whether the problem of an unknown rule names similar ones. Finding them can take a millisecond.
     var suggestsRules: Bool = true
+    /// The caller's token; nil if it may ask under all rules.
+    var limitedToken: AccessToken?
 
     /// The maximum for `waitMs`, in nanoseconds. Longer times are shortened to this.
     static let maximumWait: Int64 = 3_600_000_000_000
@@ -29,6 +32,15 @@ struct Acquirer: Sendable {
         case undecided(PendingRequest, DecisionAnswer)
         /// The request is for several permits.
         case permits(ResolvedCall)
+    }
+
+    /// The acquirer for one caller's request. Throws unless the caller may ask under some rules.
+    func serving(_ caller: Caller) throws(Problem) -> Acquirer {
+        guard let token = caller.token, !token.decides.isAll else { return self }
+        try caller.needSome(.decide)
+        var limited: Acquirer = self
+        limited.limitedToken = token
+        return limited
     }
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
@@ -172,12 +184,13 @@ struct Acquirer: Sendable {
                 "the key is \(request.key.byteCount) bytes long",
                 remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
         }
+        if let limitedToken { try Caller(token: limitedToken).need(.decide(prefix: request.rule.string(in: bytes))) }
         guard let directory = path.directory else {
             throw Acquirer.problem(.starting)
         }
         guard var bucket = Acquirer.bucket(request, in: bytes, directory)?.with(priority) else {
             let name = request.rule.string(in: bytes)
-            throw .unknownRule(name, near: suggestsRules ? Acquirer.near(name, in: directory) : [])
+            throw .unknownRule(name, near: suggestsRules ? near(name, in: directory) : [])
         }
         if directory.hasOnlySlots(bucket), !findsOnlyRepeats { throw .onlySlots(request.rule.string(in: bytes)) }
         bucket.isForRepeats = findsOnlyRepeats
@@ -268,12 +281,12 @@ struct Acquirer: Sendable {
 
     /// The names of rules that are similar to an unknown one. The number of comparisons is limited, because anybody can
     /// send unknown names.
-    private static func near(_ name: String, in directory: RuleDirectory) -> [String] {
-        let names = directory.rules.lazy.map(\.rule.name)
+    private func near(_ name: String, in directory: RuleDirectory) -> [String] {
+        let names = directory.rules.lazy.map(\.rule.name).filter((limitedToken?.decides ?? .all).includes(_:))
         let first = name.utf8.first
         let candidates =
-            directory.rules.count <= maximumNearCandidates
-            ? Array(names) : Array(names.filter { $0.utf8.first == first }.prefix(maximumNearCandidates))
+            directory.rules.count <= Acquirer.maximumNearCandidates
+            ? Array(names) : Array(names.filter { $0.utf8.first == first }.prefix(Acquirer.maximumNearCandidates))
         return NearestName.near(name, among: candidates, limit: 5)
     }
 }

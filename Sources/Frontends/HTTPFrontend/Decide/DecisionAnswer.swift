@@ -207,7 +207,7 @@ struct DecisionAnswer {
     private func addFields(of decision: Decision, isProblem: Bool, to fields: inout some FieldWriter & ~Copyable) {
         fields.add(.contentType) { $0 += isProblem ? Problem.contentType : "application/json" }
         if decision.isAllowed, !earlier.isEmpty {
-            addLimits(of: earlier + [Admission(answer: self, decision: decision)], to: &fields)
+            addLimitsOfChain(endingIn: decision, to: &fields)
         } else if !isUnlimited(decision) {
             if hasPolicies(decision) { fields.add(Self.policyName) { writePolicies(of: decision, into: &$0) } }
             fields.add(Self.rateLimitName) { writeStates(of: decision, into: &$0) }
@@ -218,24 +218,27 @@ struct DecisionAnswer {
     }
 
     /// Each field has one line, since some proxies pass on only the first. The older fields describe the nearest limit.
-    private func addLimits(of chain: [Admission], to fields: inout some FieldWriter & ~Copyable) {
-        let limited: [Admission] = chain.filter { !$0.answer.isUnlimited($0.decision) }
-        guard let nearest = limited.min(by: { $0.decision.remaining < $1.decision.remaining }) else { return }
-        if limited.contains(where: { $0.answer.hasPolicies($0.decision) }) {
-            fields.add(Self.policyName) { value in
-                for (i, link) in limited.lazy.filter({ $0.answer.hasPolicies($0.decision) }).enumerated() {
-                    if i > 0 { value.add(", ") }
-                    link.answer.writePolicies(of: link.decision, into: &value)
-                }
+    private func addLimitsOfChain(endingIn last: Decision, to fields: inout some FieldWriter & ~Copyable) {
+        var policies = TextBytes(capacity: 128)
+        var states = TextBytes(capacity: 128)
+        var nearest: Decision?
+        // One pass, because each copy of an answer and its decision costs about as much as writing them.
+        func add(_ answer: DecisionAnswer, _ decision: Decision) {
+            guard !answer.isUnlimited(decision) else { return }
+            if answer.hasPolicies(decision) {
+                if policies.count > 0 { policies.add(", ") }
+                answer.writePolicies(of: decision, into: &policies)
             }
+            if states.count > 0 { states.add(", ") }
+            answer.writeStates(of: decision, into: &states)
+            if nearest.map({ decision.remaining < $0.remaining }) ?? true { nearest = decision }
         }
-        fields.add(Self.rateLimitName) { value in
-            for (i, link) in limited.enumerated() {
-                if i > 0 { value.add(", ") }
-                link.answer.writeStates(of: link.decision, into: &value)
-            }
-        }
-        addLegacyFields(of: nearest.decision, to: &fields)
+        for i in earlier.indices { add(earlier[i].answer, earlier[i].decision) }
+        add(self, last)
+        guard let nearest else { return }
+        if policies.count > 0 { fields.add(Self.policyName) { $0 += policies } }
+        fields.add(Self.rateLimitName) { $0 += states }
+        addLegacyFields(of: nearest, to: &fields)
     }
 
     private func hasPolicies(_ decision: Decision) -> Bool { !bucket.isAccount || decision.account != nil }

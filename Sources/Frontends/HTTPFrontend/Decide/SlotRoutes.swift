@@ -1,5 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
+import MillraceAccessTokens
 import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceSlots
@@ -13,13 +14,14 @@ struct SlotRoutes: Sendable {
     static let maximumWaitMs = Rule.maximumDelay / 1_000_000
 
     /// Answers `POST /v1/slots`. While the caller waits for a slot, it may disconnect.
-    func take(_ body: ByteBuffer, client channel: any Channel) async throws -> Response {
+    func take(_ body: ByteBuffer, for caller: Caller, client channel: any Channel) async throws -> Response {
         let fields: SlotBody
         do { fields = try SlotBody.scan(body.readableBytesUInt8Span) } catch {
             throw Problem.malformed(
                 "body, byte \(error.offset): \(error.message)",
                 remedy: "send JSON such as {\"rule\":\"render\",\"key\":\"gpu\",\"waitMs\":5000}")
         }
+        try caller.need(.decide(prefix: fields.rule))
         guard (1...Rule.maximumKeyBytes).contains(fields.key.count) else {
             throw Problem.malformed(
                 "the key is \(fields.key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")

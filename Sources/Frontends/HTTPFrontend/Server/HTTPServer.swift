@@ -42,6 +42,8 @@ public final class HTTPServer: Service {
         public var isReady: @Sendable () -> Bool = { true }
         /// The answer to a call with an idempotency key or an automatic id names it.
         public var leader: @Sendable () -> KnownLeader? = { nil }
+        /// Where rejected calls are counted.
+        package var rejectedCalls = RejectedCalls()
 
         /// Longer than the 600 s for which Google's load balancers keep a connection, which nobody can shorten. If the
         /// server closed first, a request that is on its way would fail.
@@ -108,7 +110,7 @@ public final class HTTPServer: Service {
             notices: NoticeRoute(control: control), journal: JournalRoutes(control: control),
             events: EventRoutes(control: control),
             recording: RecordRoute(control: control), backups: BackupRoute(control: control),
-            access: configuration.access,
+            access: configuration.access, rejectedCalls: configuration.rejectedCalls,
             isLoopback: Address(host: configuration.host, port: configuration.port).isLoopback,
             names: Set((configuration.names + [configuration.host]).map { $0.lowercased() }))
     }

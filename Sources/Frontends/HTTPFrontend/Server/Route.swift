@@ -103,6 +103,16 @@ enum Route: String, CaseIterable {
         }
     }
 
+    /// Whether it takes tokens or slots, or gives them back.
+    var isDecision: Bool {
+        switch self {
+        case .acquire, .reserve, .commit, .cancel, .progress, .renew, .charge, .undo, .batch, .descriptors, .rateLimits,
+            .slots, .slot, .check, .authRequest, .checkOnce, .authRequestOnce:
+            true
+        default: false
+        }
+    }
+
     /// For a route whose query names a rule and a key, the route that does the same with both in its path. Proxies
     /// rewrite paths, so the key `eve/../bob` may arrive there as `bob`. They leave a query alone.
     var withKeyInPath: Route? {

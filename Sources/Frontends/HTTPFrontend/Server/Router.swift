@@ -23,6 +23,7 @@ struct Router: Sendable {
     let recording: RecordRoute
     let backups: BackupRoute
     let access: PortAccess
+    let rejectedCalls: RejectedCalls
     /// Whether the node only listens on the loopback interface.
     let isLoopback: Bool
     /// The DNS names of the node, in lower case.
@@ -39,15 +40,15 @@ struct Router: Sendable {
         do {
             // Nearly all requests are of this kind, so the path is not taken apart.
             if head.path == Route.acquire.rawValue, head.method == .post {
-                try caller(of: head).need(.decide)
+                let acquirer: Acquirer = try acquirer.serving(caller(of: head))
                 let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
                 return try await CallRoute(acquirer: acquirer, client: channel).respond(.acquire, of: "", head, bytes)
             }
             if head.path == Route.batch.rawValue, head.method == .post {
-                try caller(of: head).need(.decide)
-                return try await BatchRoute(acquirer: acquirer, client: channel).respond(to: head) {
-                    try await body(BatchScanner.maximumBytes)
-                }
+                let caller: Caller = try caller(of: head)
+                let batch = BatchRoute(
+                    acquirer: try acquirer.serving(caller), rejections: rejections(of: caller.token, channel))
+                return try await batch.respond(to: head) { try await body(BatchScanner.maximumBytes) }
             }
             if let check = CheckRequest(head) {
                 response = try await checker.respond(to: check, head, client: channel)
@@ -55,15 +56,30 @@ struct Router: Sendable {
                 response = try await route(head, client: channel, body: body)
             }
         } catch let problem as Problem {
-            response = problem.response
+            response = reject(head, with: problem, client: channel)
         } catch let error as NIOTooManyBytesError {
-            response = Problem.tooLarge("the body", maximum: error.maxBytes ?? AcquireBody.maximumBytes).response
+            let problem: Problem = .tooLarge("the body", maximum: error.maxBytes ?? AcquireBody.maximumBytes)
+            response = reject(head, with: problem, client: channel)
         }
         // Such a request has the same URL for all keys.
         if RequestTarget.fields.contains(where: { head.headerFields.contains($0.field) }) {
             response.headers[.cacheControl] = "no-store"
         }
         return head.method == .head ? response.createHeadResponse() : response
+    }
+
+    /// The response to a request that has failed. A call for a decision counts as rejected.
+    private func reject(_ head: HTTPRequest, with problem: Problem, client channel: any Channel) -> Response {
+        if let check = CheckRequest(head) {
+            rejections(of: checker.token(in: check.fields), channel).note(problem)
+        } else if let target = RequestTarget(head.path ?? "/"), Route.find(target.segments)?.route.isDecision == true {
+            rejections(of: token(head.headerFields[.authorization]), channel).note(problem)
+        }
+        return problem.response
+    }
+
+    private func rejections(of token: AccessToken?, _ channel: any Channel) -> RejectionCounter {
+        RejectionCounter(calls: rejectedCalls, token: token?.name, channel: channel)
     }
 
     private func route(
@@ -86,7 +102,9 @@ struct Router: Sendable {
         }
         let caller = try caller(of: head)
         let method = try method(head, of: route.methods)
-        if let (rule, key) = target.subject { try await keys.checkURL(withKey: key, ofRule: rule) }
+        if let (rule, key) = target.subject, caller.knownRules.includes(rule) {
+            try await keys.checkURL(withKey: key, ofRule: rule)
+        }
         try target.add(from: head.headerFields)
         if let same = route.withKeyInPath { (route, parameter) = (same, try target.takeRule()) }
         switch route {
@@ -135,15 +153,16 @@ struct Router: Sendable {
             return try await admin.deleteDomain(parameter, by: caller, force: AdminRoutes.isForced(target.query))
         case .rollback: return try await admin.rollBack(target.query, by: caller)
         case .acquire, .reserve, .commit, .cancel, .progress, .renew, .charge, .undo, .batch, .descriptors, .rateLimits:
-            try caller.need(.decide)
-            return try await decide(route, parameter, head, client: channel, body: body)
+            return try await decide(route, parameter, head, by: caller, client: channel, body: body)
         case .slots:
-            try caller.need(.decide)
-            return try await slots.take(try await body(AcquireBody.maximumBytes), client: channel)
+            try caller.needSome(.decide)
+            return try await slots.take(try await body(AcquireBody.maximumBytes), for: caller, client: channel)
         case .slot:
-            try caller.need(.decide)
+            try caller.needSome(.decide)
             return try await method == .put ? slots.renew(parameter) : slots.giveBack(parameter)
         case .member, .backup, .purge, .leader, .record, .clockSync, .clockSkip: try caller.need(.admin)
+        case .dryRun, .domains, .history: try caller.needToSeeSomeRules()
+        case .members, .cluster, .clock, .keys, .events, .metrics: try caller.needSome(.read)
         default: try caller.need(.read)
         }
         return switch route {
@@ -155,24 +174,30 @@ struct Router: Sendable {
         case .clock: try await admin.clock()
         case .clockSync: try await admin.syncClock()
         case .clockSkip: try await admin.skipClock(target.query)
-        case .dryRun: try await admin.dryRun(head, try await body(AdminRoutes.maximumBytes), for: caller)
+        case .dryRun: try await admin.dryRun(head, target.query, try await body(AdminRoutes.maximumBytes), for: caller)
         case .domains: try await admin.listDomains(for: caller)
         case .history: try await admin.history(target.query, for: caller)
         case .members: await admin.members()
-        case .cluster: await admin.cluster()
-        case .keys: try await admin.hotKeys(target.query)
-        case .events: whileAllowed(.read, head, try events.events(target.query, for: caller))
-        case .record: whileAllowed(.admin, head, try await recording.record(target.query))
-        case .metrics: await admin.metrics()
+        case .cluster: await admin.cluster(for: caller)
+        case .keys: try await admin.hotKeys(target.query, for: caller)
+        case .events:
+            whileAllowed(head, try events.events(target.query, for: caller)) { now throws(Problem) in
+                if now.reads != caller.reads { try now.need(.read) }
+            }
+        case .record:
+            whileAllowed(head, try await recording.record(target.query)) { now throws(Problem) in try now.need(.admin) }
+        case .metrics: await admin.metrics(for: caller)
         default: throw unknownPath(head)
         }
     }
 
-    /// Makes an endless answer stop when its token is withdrawn or loses the scope.
-    private func whileAllowed(_ scope: Scope, _ head: HTTPRequest, _ response: Response) -> Response {
+    /// Makes an endless answer stop when its token is withdrawn, or no longer passes `check`.
+    private func whileAllowed(
+        _ head: HTTPRequest, _ response: Response, check: @escaping @Sendable (Caller) throws(Problem) -> Void
+    ) -> Response {
         var response = response
         response.body = response.body.map { part in
-            try caller(of: head).need(scope)
+            try check(caller(of: head))
             return part
         }
         return response
@@ -193,9 +218,10 @@ struct Router: Sendable {
 
     /// Answers a request that takes tokens or gives them back.
     private func decide(
-        _ route: Route, _ id: String, _ head: HTTPRequest, client channel: any Channel,
+        _ route: Route, _ id: String, _ head: HTTPRequest, by caller: Caller, client channel: any Channel,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
+        let acquirer: Acquirer = try acquirer.serving(caller)
         func call(_ kind: JoinedCall.Kind) async throws -> Response {
             let bytes: ByteBuffer =
                 [.cancel, .renew].contains(kind) ? ByteBuffer() : try await body(AcquireBody.maximumBytes)
@@ -209,8 +235,14 @@ struct Router: Sendable {
         case .renew: return try await call(.renew)
         case .undo: return try await call(.undo)
         case .charge: return try await call(.charge)
-        case .descriptors: return try await acquirer.shouldRateLimit(body)
-        case .rateLimits: return try await gubernator.getRateLimits(try await body(GubernatorRoutes.maximumBytes))
+        case .descriptors:
+            return try await acquirer.shouldRateLimit(
+                body, by: caller, rejections: rejections(of: caller.token, channel))
+        case .rateLimits:
+            // Its keys belong to no rule.
+            try caller.need(.decide)
+            return try await gubernator.getRateLimits(
+                try await body(GubernatorRoutes.maximumBytes), rejections: rejections(of: caller.token, channel))
         default: throw Problem.malformed("this path takes no query", remedy: "POST \(route.rawValue)")
         }
     }
@@ -222,14 +254,13 @@ struct Router: Sendable {
     ) async throws -> Response {
         switch method {
         case .get:
-            try caller.need(.read)
+            try caller.needToSeeSomeRules()
             return try await admin.listRules(target.query, for: caller)
         case .post: try checkContentType(head)
         default: break
         }
         try caller.needSome(.rules(prefix: ""))
-        let force: Bool = try AdminRoutes.isForced(target.query)
-        return try await admin.applyFile(head, try await body(AdminRoutes.maximumBytes), by: caller, force: force)
+        return try await admin.applyFile(head, target.query, try await body(AdminRoutes.maximumBytes), by: caller)
     }
 
     /// Answers requests for `/v1/rules/{name}`.
@@ -237,7 +268,7 @@ struct Router: Sendable {
         _ name: String, _ method: HTTPRequest.Method, _ target: RequestTarget, _ caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
-        try caller.need(method == .get ? .read : .rules(prefix: name))
+        if method == .get { try caller.needToSee(rule: name) } else { try caller.need(.rules(prefix: name)) }
         let force: Bool = try AdminRoutes.isForced(target.query)
         return switch method {
         case .get: try await admin.getRule(name, for: caller)
@@ -309,10 +340,16 @@ struct Router: Sendable {
     }
 
     /// Whether the sender of a plain request may take tokens. ``respond(_:client:body:)`` says why not.
-    func allowsDecision(_ request: PlainRequest) -> Bool {
+    ///
+    /// It sets `limitedToken` as in ``Acquirer/limitedToken``.
+    func allowsDecision(_ request: PlainRequest, limitedToken: inout AccessToken?) -> Bool {
         // ``Checker`` looks at a proxy's token itself.
         if request.check != nil { return true }
-        guard access.isOpen else { return token(request.authorization)?.allows(.decide) ?? false }
+        guard access.isOpen else {
+            guard let token = token(request.authorization) else { return false }
+            limitedToken = token.decides.isAll ? nil : token
+            return !token.decides.isEmpty
+        }
         return !isLoopback || BrowserCheck.isOwn(request.host ?? "", names: names)
     }
 }

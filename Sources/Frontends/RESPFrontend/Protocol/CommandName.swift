@@ -95,6 +95,8 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
     /// Whether it is about tokens, slots or keys. Only these commands can be called by a script.
     var isRequest: Bool { keys != nil || self == .renew || self == .leave }
 
+    var isScript: Bool { self == .eval || self == .evalSHA }
+
     /// The first and the last argument that is a key, where -1 is the last of all; nil if it names no key.
     var keys: (first: Int64, last: Int64)? {
         switch self {

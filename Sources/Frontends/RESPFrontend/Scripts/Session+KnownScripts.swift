@@ -3,6 +3,7 @@ import MillraceAccounts
 extension Session {
     /// `EVAL` or `EVALSHA` of the script at a place in ``KnownScript/all``.
     mutating func evaluate(known place: Int, keyCount: Int, _ bytes: UnsafeRawBufferPointer) {
+        guard allowsKeysWithoutRule() else { return }
         let (keys, main): (Range<Int>, Int) = (3..<3 + keyCount, 2 + KnownScript.all[place].mainKey)
         guard keyCount == KnownScript.all[place].keyCount else {
             return refuse(

@@ -39,6 +39,7 @@ extension Session {
     }
 
     private mutating func evaluate(counter script: CounterScript, keyCount: Int, _ bytes: UnsafeRawBufferPointer) {
+        guard allowsKeysWithoutRule() else { return }
         let (keys, others) = input(keyCount: keyCount, bytes)
         do throws(CommandFault) {
             let addition: Addition = try script.addition(keys: keys, others: others)

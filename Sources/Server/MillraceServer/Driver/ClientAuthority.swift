@@ -17,13 +17,18 @@ enum ClientAuthority: Equatable {
             self = .refused(reason: "the node no longer knows the client's token: give the client a valid one")
             return
         }
-        let forbidden: KeyRequest? = request.parts.first { part in
-            !(part.isReadOnly ? token.allowsShowingKeys(ofRule: part.rule) : token.allows(.keys(prefix: part.rule)))
-        }
-        guard let scope = forbidden.map({ Scope.keys(prefix: $0.rule) }) else {
+        guard let scope = request.parts.lazy.compactMap({ ClientAuthority.missingScope(of: token, for: $0) }).first
+        else {
             self = .granted(author: token.name)
             return
         }
-        self = .refused(reason: "the token '\(token.name)' does not have the scope '\(scope)': use one that has it")
+        self = .refused(reason: token.refusal(lacking: scope) + ": use one that has it")
+    }
+
+    private static func missingScope(of token: AccessToken, for part: KeyRequest) -> Scope? {
+        if part.isReadOnly { return token.allowsShowingKeys(ofRule: part.rule) ? nil : .keys(prefix: part.rule) }
+        let scope: Scope =
+            part.items.allSatisfy { $0.action == .reset } ? .reset(prefix: part.rule) : .keys(prefix: part.rule)
+        return token.allows(scope) ? nil : scope
     }
 }

@@ -77,6 +77,7 @@ final class NodeDriver: @unchecked Sendable {
     private var transport: PeerTransport!
     /// Who may make requests about keys from an embedded client. It is set with the transport.
     private var clientAccess: PortAccess!
+    private var boundaries = ClientBoundaries()
     private var encodedRules = EncodedRules()
     private var sinks: [Int: (sink: any DecisionSink, left: Int, since: ClockTime)] = [:]
     private var nextSink = 0
@@ -481,6 +482,11 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func send(_ message: ClientMessage, to client: UInt64) {
+        guard let boundary = boundaries[client] else { return send(message, to: client, sharing: &encodedRules) }
+        if let shown = boundary.shown(message) { send(shown, to: client, sharing: &boundary.encodedRules) }
+    }
+
+    private func send(_ message: ClientMessage, to client: UInt64, sharing encodedRules: inout EncodedRules) {
         guard case .rules(let rules) = message else {
             return transport.send(ClientCodec.encode(message), toClient: client)
         }
@@ -620,8 +626,20 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// Disconnects the embedded clients whose tokens are no longer valid.
-    func checkClientsAgain() { withTransport { $0.checkClientsAgain() } }
+    /// Disconnects the embedded clients whose tokens are no longer valid. Those with new prefixes get new rules.
+    func checkClientsAgain() {
+        withTransport { [self] transport in
+            transport.checkClientsAgain()
+            for client in transport.clientIDs {
+                guard let token = transport.credentials(ofClient: client)?.token,
+                    boundaries.set(client, token: token, access: clientAccess),
+                    boundaries[client]?.reach.isEmpty != true
+                else { continue }
+                runtime.clientConnected(ClientID(client))
+            }
+            waker.wake()
+        }
+    }
 
     var logStatistics: LogStatistics { wal.statistics }
 
@@ -808,14 +826,26 @@ extension NodeDriver: PeerTransportDelegate {
     }
 
     func clientConnected(_ client: UInt64) {
+        boundaries.set(client, token: transport.credentials(ofClient: client)?.token ?? "", access: clientAccess)
         runtime.clientConnected(ClientID(client))
         recorder.greet(client, transport: transport)
     }
 
-    func clientDisconnected(_ client: UInt64) { runtime.clientDisconnected(ClientID(client)) }
+    func clientDisconnected(_ client: UInt64) {
+        boundaries.remove(client)
+        runtime.clientDisconnected(ClientID(client))
+    }
 
     func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws {
         let message: ClientMessage = try ClientCodec.decode(message)
+        guard let boundary = boundaries[client] else { return try receive(message, from: client) }
+        let screening: ClientBoundary.Screening = try boundary.screen(message, in: runtime.directory)
+        for part in screening.passed { try receive(part, from: client) }
+        for reply in screening.replies { send(reply, to: client) }
+        if !screening.replies.isEmpty { transport.flush() }
+    }
+
+    private func receive(_ message: ClientMessage, from client: UInt64) throws {
         if case .figures(let figures) = message {
             for count in figures.counts { path.count(count.decisions, ofRule: count.rule) }
             for delay in figures.delays { observer.decided(1, after: Int64(delay) * 1_000) }

@@ -109,7 +109,7 @@ struct RulesCommand: AsyncParsableCommand {
         }
     }
 
-    /// Nil after any failure: a token may be allowed to change rules, but not to read them.
+    /// Nil after any failure.
     static func readableRules(at target: Target) async -> [Rule]? {
         try? rules(in: await HTTPClient(target.http).answer("GET", "/v1/rules"))
     }
