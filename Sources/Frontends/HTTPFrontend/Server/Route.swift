@@ -30,6 +30,7 @@ enum Route: String, CaseIterable {
     case queriedKeyReset = "/v1/key/reset"
     case queriedKeyGrant = "/v1/key/grant"
     case queriedKeyUsage = "/v1/key/usage"
+    case keySearch = "/v1/key/find"
     case changes = "/v1/changes"
     case refund = "/v1/refund"
     case notices = "/v1/notices"
@@ -89,7 +90,7 @@ enum Route: String, CaseIterable {
         case .rollback, .leader, .journalSettings: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
             .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock, .usage, .plans,
-            .keyUsage, .queriedKeyUsage, .notices, .journal, .readers:
+            .keyUsage, .queriedKeyUsage, .keySearch, .notices, .journal, .readers:
             [.get]
         }
     }

@@ -147,6 +147,7 @@ struct Router: Sendable {
         case .ruleKeys:
             let id: Invocation? = try Invocation(of: head)
             return try await keys.changeMany(rule: parameter, target.query, id: id, by: caller, body: body)
+        case .keySearch: return try await KeySearch(routes: keys).respond(target, head, for: caller)
         case .keyHistory: return try await keys.history(target.query, for: caller)
         case .domain:
             try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))
