@@ -76,6 +76,7 @@ extension SystemTests {
                 },
                 "GET /metrics": .filtered("/metrics"),
                 "GET /v1/notices": .filtered("/v1/notices"),
+                "GET /v1/key/find": .special(find),
                 "GET /v1/keys/history": .filtered("/v1/keys/history"),
                 "GET /v1/rules": .filtered("/v1/rules?homes=true"),
                 "GET /v1/domains": .filtered("/v1/domains"),
@@ -185,6 +186,17 @@ extension SystemTests {
             let answer: HTTPAnswer = try teams.send("POST /v1/batch", #"{"calls":[\#(calls.joined(separator: ","))]}"#)
             let statuses: [Int?] = (answer.json["answers"] as? [[String: Any]] ?? []).map { $0["status"] as? Int }
             #expect(statuses == [200, 403, 200, 403, 200, 403, 200, 403], "\(answer)")
+        }
+
+        private static func find(_ teams: TwoTeams) throws {
+            func isFound(keyOf team: String, as token: String) throws -> Bool {
+                let headers: [String: String] = ["Authorization": "Bearer \(token)", "Millrace-Key": "\(team)-user"]
+                return try HTTPCall.send("GET /v1/key/find", port: teams.node.httpPort, headers: headers).body
+                    .contains("\(team)-api")
+            }
+            #expect(try isFound(keyOf: "search", as: teams.search))
+            #expect(try isFound(keyOf: "zebra", as: teams.admin))
+            #expect(try !isFound(keyOf: "zebra", as: teams.search))
         }
 
         private static func rollBack(_ teams: TwoTeams) throws {
