@@ -46,6 +46,8 @@ public enum RuleChange: Hashable, Sendable {
     /// Replaces the offsets of these time zones for all keys that have one of them as their own. It must be a change of
     /// its own.
     case renewZones([TimeZoneRules])
+    /// Says that a call of the change's author has moved this rule to the log. It needs ``Format/audit``.
+    case attributeMove(String)
 
     /// The most zones of one change. They fit into an entry.
     public static let maximumZones: Int = 64

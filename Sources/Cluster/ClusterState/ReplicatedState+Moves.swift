@@ -22,6 +22,25 @@ extension ReplicatedState {
     /// Why the log counts a rule's rates; nil if its owners do.
     package func home(ofRule name: String) -> MoveCause? { accounts.homes[accounts.hash(ofRule: name)]?.cause }
 
+    /// The moves of the rules that are in force or can come back, newest first. A rule that has always been in the log
+    /// has none. Neither has one that a change has moved, once the history has forgotten that change.
+    public var ruleMoves: [PastRuleMove] {
+        let names: [String] = (rules + deletedRules.entries.map(\.rule)).map(\.rule.name)
+        let changes = Dictionary(grouping: history.entries.filter { $0.before != nil }, by: \.name)
+        return names.compactMap { name -> PastRuleMove? in
+            let hash: UInt64 = accounts.hash(ofRule: name)
+            guard let home = accounts.homes[hash] else { return nil }
+            let origin: ChangeOrigin? =
+                home.cause == .rule
+                ? changes[name]?.first { $0.version == home.since }?.origin : moveOrigins[hash] ?? .unknown
+            return origin.map { PastRuleMove(version: home.since, name: name, origin: $0, cause: home.cause.text) }
+        }.sorted { ($1.version, $0.name) < ($0.version, $1.name) }
+    }
+
+    mutating func attributeMove(of name: String, to origin: ChangeOrigin) {
+        if home(ofRule: name) != nil { moveOrigins.add(origin, of: accounts.hash(ofRule: name)) }
+    }
+
     /// The entries that have begun the moves in progress, and the last of them; 0 if there is none.
     package var moves: [LogIndex] { accounts.homes.moving.map { accounts.homes[$0]!.since } }
     package var latestMove: LogIndex { accounts.homes.moving.last.map { accounts.homes[$0]!.since } ?? 0 }
@@ -60,6 +79,8 @@ extension ReplicatedState {
         let hashes: [UInt64] = rules.indices.map { accounts.hash(ofRule: rules[$0].rule.name) }
         let deleted: [DeletedRules.Entry] = deletedRules.entries
         accounts.homes.keep(only: hashes + deleted.indices.map { accounts.hash(ofRule: deleted[$0].rule.rule.name) })
+        let homes: RuleHomes = accounts.homes
+        moveOrigins.keep { homes[$0] != nil }
         for i in rules.indices where accounts.homes[hashes[i]] == nil && rules[i].rule.needsLog {
             accounts.homes.move(hashes[i], for: .rule, at: applied, isNew: isNew(rules[i].rule.name))
         }

@@ -51,6 +51,7 @@ public struct ReplicatedState: ~Copyable {
     var domainHistory = Domains()
     var restores = Restores()
     var watches = RiskWatches()
+    var moveOrigins = MoveOrigins()
     var ranges: RangeMap<RangeState>
     public internal(set) var slots = SlotTable()
     package internal(set) var accounts = AccountTable()
@@ -305,6 +306,7 @@ public struct ReplicatedState: ~Copyable {
             return [.done(request, refusal: RuleCondition.needsSurvey)]
         }
         for case .renewZones(let zones) in changes where format >= .ledger { accounts.renew(zones) }
+        for case .attributeMove(let name) in changes where format >= .audit { attributeMove(of: name, to: origin) }
         let changed = !next.differences.isEmpty && next.rules != rules || next.domains.current != domainHistory.current
         let forgotten: [String] = history.add(next.differences, from: rules, to: next.rules, version: index, by: origin)
         (rules, deletedRules, domainHistory) = (next.rules, next.deleted, next.domains)
@@ -320,6 +322,13 @@ public struct ReplicatedState: ~Copyable {
             next.rules.place(ofRule: old.rule.name).flatMap { KeyRenaming(from: old.rule, to: next.rules[$0].rule) }
         }
         return LossSurvey(risks(of: next), renamings: renamings, in: accounts, after: applied)
+    }
+
+    /// The rules that these changes would delete. Throws if the next entry could not make them.
+    package func rulesDeleted(by changes: [RuleChange]) throws(RuleRefusal) -> [Rule] {
+        try outcome(of: changes, by: .unknown, at: applied + 1).differences.compactMap { difference in
+            difference.new == nil ? difference.old.map { rules[$0].rule } : nil
+        }
     }
 
     private func risks(of next: ChangedRules) -> [RuleRisk] {
@@ -369,7 +378,7 @@ public struct ReplicatedState: ~Copyable {
                 let old = domains[domain.name]
                 domains.set(domain.name, to: domain, version: index, origin: domainOrigin)
                 rest = ReplicatedState.replace(old, by: new, among: next)[...] + rest
-            case .renewZones: break
+            case .renewZones, .attributeMove: break
             case .deleteDomain(let name):
                 guard let old = domains[name] else {
                     throw RuleRefusal("there is no domain '\(name)'")

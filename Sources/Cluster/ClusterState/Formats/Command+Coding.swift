@@ -213,6 +213,9 @@ extension ByteWriter {
         case .renewZones(let zones):
             write(UInt8(5))
             write(each: zones) { $0.write($1) }
+        case .attributeMove(let name):
+            write(UInt8(6))
+            write(name)
         }
     }
 
@@ -273,6 +276,7 @@ extension ByteReader {
                 try readEach(limit: RuleChange.maximumZones, bytesEach: 13) {
                     (reader: inout ByteReader) throws(DecodingFailure) -> TimeZoneRules in try reader.readZone()
                 })
+        case 6: return .attributeMove(try readString(limit: Rule.maximumNameLength))
         case let kind: throw DecodingFailure("an unknown rule change \(kind)")
         }
     }

@@ -12,7 +12,7 @@ extension ReplicatedState {
             deletedRules: deletedRules, history: history, domains: domainHistory, slots: slots,
             accounts: accounts.image(),
             ranges: RangeID.all.map { ranges[$0].image() }, lastLegacyEntry: lastLegacyEntry, maximumKeys: maximumKeys,
-            restores: restores, watches: watches)
+            restores: restores, watches: watches, moveOrigins: moveOrigins)
     }
 
     /// The whole state as bytes. Equal states give equal bytes.
@@ -67,6 +67,7 @@ extension ReplicatedState {
         // Earlier formats end here if there have never been domains.
         if format >= .rows || reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
         if format >= .rows { try watches.read(from: &reader) }
+        if format >= .audit { try moveOrigins.read(from: &reader) }
         try reader.finish()
     }
 }

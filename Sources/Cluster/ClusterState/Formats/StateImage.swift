@@ -42,6 +42,7 @@ public struct StateImage: Sendable {
     var maximumKeys: Int
     var restores: Restores
     var watches: RiskWatches
+    var moveOrigins: MoveOrigins
 
     /// The whole state as bytes. Equal states give equal bytes.
     ///
@@ -77,6 +78,7 @@ public struct StateImage: Sendable {
         restores.encode(into: &writer, format: format)
         writer.write(domains)
         watches.encode(into: &writer)
+        moveOrigins.encode(into: &writer)
         return writer.bytes
     }
 

@@ -80,6 +80,14 @@ public struct NamedCall: Hashable, Sendable {
         return rest.permits.contains { $0.cost > 0 } ? rest : nil
     }
 
+    /// Whether one of its rules has not moved to the log.
+    package func hasRuleAtOwners(in directory: RuleDirectory) -> Bool {
+        permits.contains { permit in
+            let place: Int? = directory.rules.place(ofRule: String(decoding: permit.rule, as: UTF8.self))
+            return place.map { !directory.rules[$0].isInLog } ?? false
+        }
+    }
+
     /// The call under the node's rules; nil if they lack one of its rules or plans. `caller` stands for the client.
     package func request(in directory: RuleDirectory, caller: UInt64) -> PendingRequest? {
         guard let joint = resolved(in: directory, caller: caller) else { return nil }

@@ -76,6 +76,9 @@ extension NodeRuntime {
     /// The recent rule changes, newest first.
     public var ruleChanges: [PastRuleChange] { replica.state.ruleChanges }
 
+    /// The rules' moves to the log, newest first.
+    public var ruleMoves: [PastRuleMove] { replica.state.ruleMoves }
+
     /// The domains of Envoy's rate limit service, sorted by name.
     public var domains: [Domain] { replica.state.domains }
 
@@ -91,7 +94,8 @@ extension NodeRuntime {
 
     /// Why these changes must not reach the log; nil if they may.
     func refusal(ofProposing changes: [RuleChange]) -> String? {
-        replica.state.refusal(ofSize: changes)
+        changes.lazy.compactMap { [format = replica.state.format] in $0.refusal(in: format) }.first
+            ?? replica.state.refusal(ofSize: changes)
             ?? IneffectiveRules.refusal(of: changes, to: replica.state.rules, domains: replica.state.domains)
     }
 
@@ -99,6 +103,11 @@ extension NodeRuntime {
     package func survey(of changes: [RuleChange]) throws(RuleRefusal) -> LossSurvey {
         if let reason = refusal(ofProposing: changes) { throw RuleRefusal(reason) }
         return try replica.state.survey(of: changes)
+    }
+
+    /// The rules that these changes would delete; none if the cluster would refuse them anyway.
+    package func rulesDeleted(by changes: [RuleChange]) -> [Rule] {
+        (try? replica.state.rulesDeleted(by: changes)) ?? []
     }
 
     /// The survey after one more short step.

@@ -100,6 +100,7 @@ final class NodeDriver: @unchecked Sendable {
     private var observer: NodeObserver
     private var recorder: NodeRecorder
     private var refusals = RefusalDesk()
+    private var ruleUse = RuleUseDesk()
     private var isDraining = false
     private var drained: EventLoopPromise<Void>?
     private var encoder: ImageEncoder
@@ -212,6 +213,7 @@ final class NodeDriver: @unchecked Sendable {
         changes = [:]
         slotCallers.stop(with: .unavailable(.timeout))
         refusals.stop()
+        ruleUse.stop()
         keyCallers.stop(with: .unknown)
         journalCallers.stop(with: .unavailable(.timeout))
         // Another thread reports to this loop when it has encoded the state, so the loop must still run then.
@@ -265,6 +267,7 @@ final class NodeDriver: @unchecked Sendable {
         observer.tick(&runtime, log: wal, transport: transport, now: now)
         if let rules = observer.takeOverloadedRules() { announce { $0.overloadChanged(to: rules) } }
         refusals.tick(now: now)
+        ruleUse.tick(runtime, now: now)
         recorder.tick(transport, now: now)
     }
 
@@ -547,6 +550,7 @@ final class NodeDriver: @unchecked Sendable {
             logger.info("rules in force", metadata: ["rules": "\(count)", "index": "\(index)"])
         case .ruleMoved(let rule, let cause):
             logger.info("the log counts a rule from now on", metadata: ["rule": "\(rule)", "cause": "\(cause.text)"])
+            attributeMove(of: rule)
         case .membersChanged(let members):
             logger.info(
                 "members", metadata: ["are": "\(members.map { "\($0.node)=\($0.address)" }.joined(separator: ","))"])
@@ -576,6 +580,20 @@ final class NodeDriver: @unchecked Sendable {
             logger.critical(
                 "cannot read what the cluster has committed", metadata: ["what": "\(what)"])
             onFatal(StartFailure(.configuration, "cannot read what the cluster has committed: \(what)"))
+        }
+    }
+
+    /// Tells the log whose call has moved a rule, if that was a caller of this node.
+    private func attributeMove(of rule: String) {
+        guard let directory = runtime.directory, let place = directory.rules.place(ofRule: rule),
+            let author = path.moveCallers.take(ofRule: directory.ruleHashes[place], now: SystemClock.now())
+        else { return }
+        let origin = ChangeOrigin(author: author, wallTimeMs: wallClock.now / 1_000_000)
+        // The runtime's outputs are being carried out just now.
+        loop.execute { [self] in
+            guard !isStopped else { return }
+            _ = runtime.change(rules: [.attributeMove(rule)], by: origin)
+            finish(SystemClock.now())
         }
     }
 
@@ -674,6 +692,18 @@ final class NodeDriver: @unchecked Sendable {
     func change(_ rules: [RuleChange], by author: String, when condition: RuleCondition) async -> Completion.Result {
         let origin = ChangeOrigin(author: author, wallTimeMs: wallClock.now / 1_000_000)
         return await change { $0.change(rules: rules, by: origin, when: condition) }
+    }
+
+    /// Those of the `rules` that have had calls lately, at any node that answers; nil if this node is stopping.
+    func rulesInUse(of rules: [String]) async -> Set<String>? {
+        await withCheckedContinuation { continuation in
+            loop.execute { [self] in
+                guard !isStopped else { return continuation.resume(returning: nil) }
+                ruleUse.ask(about: rules, runtime, transport: transport, now: SystemClock.now()) {
+                    continuation.resume(returning: $0)
+                }
+            }
+        }
     }
 
     /// Waits until this node knows everything that was committed before this call.
@@ -785,6 +815,9 @@ extension NodeDriver: PeerTransportDelegate {
         if RefusalMessage.isOne(message) {
             return try refusals.receive(message, from: peer, runtime, transport: transport, now: SystemClock.now())
         }
+        if RuleUseMessage.isOne(message) {
+            return try ruleUse.receive(message, from: peer, runtime, transport: transport, now: SystemClock.now())
+        }
         if DemandNotice.isOne(message) { return try receive(notice: message, from: peer) }
         if RecordingMessage.isOne(message) { return try recorder.receive(message, from: peer, now: SystemClock.now()) }
         // The clock must be read after the bytes have arrived.
@@ -858,7 +891,17 @@ extension NodeDriver: PeerTransportDelegate {
             return
         }
         if case .keyRequest(let number, let request) = message { return receive(request, number: number, from: client) }
+        if case .call(_, let call) = message { noteCaller(of: call, client: client) }
         try runtime.receive(message, from: ClientID(client), now: SystemClock.now())
+    }
+
+    /// Notes a client's name, if its call would move a rule to the log.
+    private func noteCaller(of call: NamedCall, client: UInt64) {
+        guard let directory = runtime.directory, call.hasRuleAtOwners(in: directory),
+            let request = call.request(in: directory, caller: client),
+            let credentials = transport.credentials(ofClient: client)
+        else { return }
+        path.noteCaller(clientAccess.token(credentials.token.utf8)?.name ?? "client:\(credentials.name)", of: request)
     }
 
     private func receive(_ request: KeyRequest, number: UInt64, from client: UInt64) {

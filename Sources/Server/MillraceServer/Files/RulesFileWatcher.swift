@@ -139,7 +139,8 @@ struct RulesFileWatcher: FileWatcher {
     private mutating func apply() async {
         do {
             let changes: [RuleChange] = try await node.changes(applying: rules.parts)
-            let index: UInt64 = try await node.ruleChanger.change(changes, by: Self.author, force: false)
+            // A file deletes only the limits of Envoy's domains, which no caller names. And it cannot say --force.
+            let index: UInt64 = try await node.ruleChanger.changeKeepingData(changes, by: Self.author)
             logger.info("rules file applied", metadata: ["index": "\(index)", "changes": "\(Self.list(differences))"])
             (differences, compared) = ([], nil)
             state.answered(isApplied: true)

@@ -54,7 +54,7 @@ enum Format3 {
                     throw RuleError("there is no rule '\(name)'")
                 }
                 next.remove(at: at)
-            case .rollBack, .putDomain, .deleteDomain, .renewZones:
+            case .rollBack, .putDomain, .deleteDomain, .renewZones, .attributeMove:
                 throw RuleError("format 3 does not have this rule change")
             }
         }
