@@ -99,7 +99,7 @@ package struct RuleRisk: Sendable {
                 guard isBilled, let end = account.oldestRow(per: period, at: now) else { return false }
                 return now.clock.retentionTime - end >= keptSpan(of: period, ofVisitor: isVisitor) ?? 0
             case .namedPlan(let plan): return lostPlans[name.plan] == plan && account.hasOpenUsage(at: now)
-            case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal, .names, .scheme: return false
+            case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal, .names, .scheme, .calls: return false
             }
         }
     }

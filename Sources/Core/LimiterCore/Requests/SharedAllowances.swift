@@ -123,6 +123,7 @@ public final class SharedAllowances: Sendable {
 
     public let trials = Trials()
     package let overloads = Overloads()
+    package let moveCallers = MoveCallers()
     /// Receives every decided request, with the rules in force.
     public typealias Recorder = @Sendable (WatchedRequest, RuleDirectory) -> Void
     /// Reads this process's clock.

@@ -22,6 +22,8 @@ public struct RuleLoss: Hashable, Sendable {
         case names
         /// The keys would come with a scheme such as `Bearer`, or no longer with one, and so count as other keys.
         case scheme
+        /// The rule would be deleted, although it has had calls lately. That needs no keys.
+        case calls
     }
 
     public let rule: String
@@ -33,6 +35,8 @@ public struct RuleLoss: Hashable, Sendable {
 
     /// Keys with usage are counted up to this number, since each has to be read whole.
     package static let mostKeysWithUsage: Int = 10_000
+    /// How long a call keeps its rule from being deleted.
+    package static let minutesOfCalls: Int = 10
     private static let mostExamples: Int = 3
 
     public init(rule: String, kind: Kind, keys: Int = 0) { (self.rule, self.kind, self.keys) = (rule, kind, keys) }
@@ -64,6 +68,7 @@ public struct RuleLoss: Hashable, Sendable {
             "\(rule): fingerprints would replace the names of \(count) for good, unless 'key' has 'secret: false'"
         case .scheme:
             "\(rule): \(count) would count under other names, since only Authorization has a scheme in its keys"
+        case .calls: "\(rule): it has had calls in the last \(RuleLoss.minutesOfCalls) minutes, and would be deleted"
         }
     }
 }
@@ -73,7 +78,7 @@ extension RuleLoss.Kind {
     package var isUsage: Bool {
         switch self {
         case .usage, .olderUsage, .namedPlan, .names, .scheme: true
-        case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal: false
+        case .plan, .nextPlan, .ownQuota, .terms, .credits, .journal, .calls: false
         }
     }
 }

@@ -75,6 +75,7 @@ extension LossList.Entry {
             case .journal: "journal"
             case .names: "names"
             case .scheme: "scheme"
+            case .calls: "calls"
             }
         self.init(
             rule: loss.rule, kind: kind, keys: loss.keys, examples: keys,
