@@ -9,8 +9,8 @@ import PackageDescription
 // they are products for programs that need a replicated log and no limiter.
 //
 // Targets follow use. A service that embeds the client builds neither Raft, the state machine nor Owners, and a
-// server contains no measurements or studies. The traits Server and Hummingbird guard the dependencies that the client
-// does not need. Server includes those of Hummingbird, and is on by default, so that `swift build` works in a clone.
+// server contains no measurements or studies. The traits Server, Hummingbird and TLS guard the dependencies that the
+// client does not need. Server includes the others', and is on by default, so that `swift build` works in a clone.
 //
 // No package may have two traits on. SwiftPM passes them to the compiler in the order of a hash table, so any build
 // could look like one with new flags, and compile everything again. `.ci/run` checks that.
@@ -57,6 +57,7 @@ let tracing = product("Tracing", of: "swift-distributed-tracing")
 let unixSignals = product("UnixSignals", of: "swift-service-lifecycle")
 
 let hummingbird = product("Hummingbird", of: "hummingbird", for: "Hummingbird", "Server")
+let nioSSL = product("NIOSSL", of: "swift-nio-ssl", for: "TLS", "Server")
 
 let argumentParser = product("ArgumentParser", of: "swift-argument-parser", for: "Server")
 let asn1 = product("SwiftASN1", of: "swift-asn1", for: "Server")
@@ -67,7 +68,6 @@ let hummingbirdCore = product("HummingbirdCore", of: "hummingbird", for: "Server
 let nioHPACK = product("NIOHPACK", of: "swift-nio-http2", for: "Server")
 let nioHTTP2 = product("NIOHTTP2", of: "swift-nio-http2", for: "Server")
 let nioHTTPTypes = product("NIOHTTPTypes", of: "swift-nio-extras", for: "Server")
-let nioSSL = product("NIOSSL", of: "swift-nio-ssl", for: "Server")
 let protobuf = product("SwiftProtobuf", of: "swift-protobuf", for: "Server")
 let x509 = product("X509", of: "swift-certificates", for: "Server")
 let yams = product("Yams", of: "Yams", for: "Server")
@@ -144,6 +144,7 @@ let sources: [Target] = [
     library("Sources/Client/MillraceThrottled", "MillraceClient"),
     library("Sources/Client/MillraceOutgoing", "MillraceClient", httpTypes),
     library("Sources/Client/MillraceHummingbird", "MillraceClient", httpTypes, hummingbird),
+    library("Sources/Client/MillraceTLS", "MillraceClient", nioSSL),
 
     library("Sources/Frontends/AccessTokens", "MillraceLimiterCore", crypto),
     library("Sources/Frontends/AdminAPI"),
@@ -236,8 +237,8 @@ let testTargets: [Target] = [
     tests("Platform/PeerSecurityTests", "MillracePeerSecurity", cryptoExtras, nioEmbedded),
     tests("Platform/WriteAheadLogTests", "WriteAheadLog"),
     tests(
-        "Client/MillraceClientTests", "CAllocationCount", "MillraceClient", "MillraceServer", inMemoryTracing,
-        unixSignals),
+        "Client/MillraceClientTests", "CAllocationCount", "MillraceOutgoing", "MillraceServer", "MillraceTLS",
+        inMemoryTracing, unixSignals),
     tests("Client/MillraceThrottledTests", "MillraceThrottled"),
     tests("Client/MillraceOutgoingTests", "MillraceOutgoing"),
     tests("Client/MillraceHummingbirdTests", "MillraceHummingbird", nioEmbedded),
@@ -297,7 +298,10 @@ let targets = selected(of: withIndirectDependencies(sources + simulations + exam
 let targetNames = Set(targets.map(\.name))
 
 let libraries: [Product] =
-    ["MillraceClient", "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird", "Raft", "WriteAheadLog"]
+    [
+        "MillraceClient", "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird", "MillraceTLS", "Raft",
+        "WriteAheadLog",
+    ]
     .filter(targetNames.contains).map { .library(name: $0, targets: [$0]) }
 
 let programs: [Product] =
@@ -312,6 +316,7 @@ let package = Package(
     traits: [
         .trait(name: "Server", description: "Everything. An application that embeds the client does not need it."),
         .trait(name: "Hummingbird", description: "MillraceHummingbird, the middleware."),
+        .trait(name: "TLS", description: "MillraceTLS, with which the client speaks TLS."),
         .default(enabledTraits: ["Server"]),
     ],
     dependencies: [

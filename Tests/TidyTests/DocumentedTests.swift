@@ -3,7 +3,8 @@ import Testing
 /// Every public symbol of the libraries has a doc comment.
 @Suite struct DocumentedTests {
     static let libraries = [
-        "MillraceClient", "MillraceHummingbird", "MillraceOutgoing", "MillraceThrottled", "Raft", "WriteAheadLog",
+        "MillraceClient", "MillraceHummingbird", "MillraceOutgoing", "MillraceThrottled", "MillraceTLS", "Raft",
+        "WriteAheadLog",
     ]
 
     @Test(arguments: libraries)

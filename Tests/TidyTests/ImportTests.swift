@@ -59,6 +59,7 @@ import Testing
             "Basics", "Discovery", "Holders", "LimiterCore", "Operations", "Slots", "SystemCalls", "SystemTime", "Wire",
         ]
         #expect(ours == needed)
+        #expect(Self.client.isDisjoint(with: ["NIOSSL", "Crypto"]), "only MillraceTLS may bring TLS")
     }
 
     /// The files that `swift build` compiles, except for the module that has what differs between systems. The examples

@@ -36,6 +36,8 @@ public final class MillraceClient: Service {
     private let firstWait = Mutex<ClockTime?>(nil)
     let openReservations = Atomic<Int>(0)
     let streams = OpenStreams()
+    /// Whether the last pause could not be shared.
+    let hasWarnedOfPause = Atomic<Bool>(false)
 
     private enum Life { case made, running, stopped }
 

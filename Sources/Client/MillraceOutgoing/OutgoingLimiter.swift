@@ -1,12 +1,12 @@
 public import HTTPTypes
 public import MillraceClient
-import Synchronization
 
 /// Keeps calls to a third-party service within its quota, across all processes that share the quota.
 ///
 /// Wrap it around your HTTP client: each call takes tokens first, and waits for its turn if necessary. If the service
-/// still refuses a call with 429 or 503 and `Retry-After`, this process makes no further calls until that time has
-/// passed.
+/// still refuses a call with 429 or 503 and `Retry-After`, this limiter makes no further calls until that time has
+/// passed. It also blocks the call's key for that time, so that all other processes pause too. That takes a
+/// `MillraceClient` whose token has the scope `keys:PREFIX` for the rule, if the nodes ask for tokens.
 ///
 /// ```swift
 /// let partner = OutgoingLimiter(client, rule: "partner-api", key: .host, maximumWait: .seconds(5))
@@ -49,7 +49,7 @@ public final class OutgoingLimiter: Sendable {
 
     /// A call that was not made.
     public struct Refused: Error, Sendable, Equatable, CustomStringConvertible {
-        /// The limiter's decision; nil if the service itself asked for a pause, or if no slot was free in time.
+        /// The limiter's decision; nil if the service has asked this limiter for a pause, or if no slot was free in time.
         public var decision: MillraceClient.Decision?
         /// How long until the call can be tried again, if that is known.
         public var retryAfter: Duration?
@@ -66,7 +66,9 @@ public final class OutgoingLimiter: Sendable {
     private let key: Key
     private let maximumWait: Duration
     private let clock: any Clock<Duration>
-    private let pause: any Pausing
+    private let pause: any Countdown
+    /// Shares pauses with the other processes; nil for a stand-in.
+    private var cluster: MillraceClient? { limiter as? MillraceClient }
     /// Takes a slot for each call; nil if only the rate is limited.
     private let slots: (any SlotTaking)?
 
@@ -102,7 +104,7 @@ public final class OutgoingLimiter: Sendable {
         self.key = key
         self.maximumWait = maximumWait
         self.clock = clock
-        pause = Pause(clock)
+        pause = clock.countdown(from: .zero)
     }
 
     /// Makes a call when its turn has come. Throws ``Refused`` if that would take too long, and whatever `call` throws.
@@ -111,23 +113,49 @@ public final class OutgoingLimiter: Sendable {
     public func send<Body>(
         _ request: HTTPRequest, cost: Int = 1, _ call: (HTTPRequest) async throws -> (HTTPResponse, Body)
     ) async throws -> (HTTPResponse, Body) {
-        if let left = pause.left() {
-            guard left <= maximumWait else { throw Refused(decision: nil, retryAfter: left) }
-            try await clock.sleep(for: left)
-        }
+        try await waitForEndOfPause(within: maximumWait)
         let key = self.key.extract(request)
         // The slot comes first. Calls that waited for slots with their tokens would bunch up and exceed the rate.
         let (response, body) = try await work(key, for: self.key.client(request) ?? "") {
             () async throws -> (HTTPResponse, Body) in
-            let decision = try await limiter.acquire(
-                rule, key: key, plan: self.key.plan(request), cost: cost, priority: .normal, within: maximumWait)
-            guard decision.isAllowed else { throw Refused(decision: decision, retryAfter: decision.retryAfter) }
+            try await waitForTurn(of: key, plan: self.key.plan(request), cost: cost)
             return try await call(request)
         }
         if response.status.code == 429 || response.status.code == 503, let after = Self.retryAfter(response) {
-            pause.begin(for: after)
+            pause.extend(to: after)
+            if after > .zero { await cluster?.pause(rule, key: key, for: after) }
         }
         return (response, body)
+    }
+
+    private func waitForEndOfPause(within time: Duration) async throws {
+        guard let left = pause.left() else { return }
+        guard left <= time else { throw Refused(decision: nil, retryAfter: left) }
+        try await clock.sleep(for: left)
+    }
+
+    /// Takes the tokens of a call. A turn that comes during a pause is given up for a later one. If such calls only
+    /// waited for the pause's end, they would all be made at once.
+    private func waitForTurn(of key: String, plan: String?, cost: Int) async throws {
+        // No turn is later than an hour, and a clock cannot add every duration.
+        let patience: any Countdown = clock.countdown(from: min(maximumWait, Self.maximumPause))
+        var time: Duration = maximumWait
+        while true {
+            let decision: MillraceClient.Decision = try await limiter.acquire(
+                rule, key: key, plan: plan, cost: cost, priority: .normal, within: time)
+            guard decision.isAllowed else { throw Refused(decision: decision, retryAfter: decision.retryAfter) }
+            guard decision.waited > .zero, await isPaused(key, plan: plan) else { return }
+            // A meter's quota gets the tokens back.
+            decision.undoInBackground()
+            try await waitForEndOfPause(within: patience.left() ?? .zero)
+            time = patience.left() ?? .zero
+        }
+    }
+
+    /// If the cluster does not answer, only this limiter's own pause counts.
+    private func isPaused(_ key: String, plan: String?) async -> Bool {
+        guard pause.left() == nil else { return true }
+        return (try? await cluster?.peek(rule, key: key, plan: plan))?.isBlocked == true
     }
 
     /// Makes a call while holding a slot, if concurrency is limited.
@@ -156,34 +184,5 @@ public final class OutgoingLimiter: Sendable {
         guard let text = response.headerFields[.retryAfter] else { return nil }
         guard let seconds = Int64(text), seconds >= 0 else { return .seconds(1) }
         return min(.seconds(seconds), maximumPause)
-    }
-}
-
-/// A time during which no calls are made.
-private protocol Pausing: Sendable {
-    /// How much of the pause is left; nil if it is over.
-    func left() -> Duration?
-    func begin(for duration: Duration)
-}
-
-/// A pause measured with a specific clock.
-private final class Pause<C: Clock>: Pausing where C.Duration == Duration {
-    private let clock: C
-    private let end = Mutex<C.Instant?>(nil)
-
-    init(_ clock: C) { self.clock = clock }
-
-    func left() -> Duration? {
-        end.withLock { end in
-            guard let instant = end else { return nil }
-            let left = clock.now.duration(to: instant)
-            if left <= .zero { end = nil }
-            return left > .zero ? left : nil
-        }
-    }
-
-    func begin(for duration: Duration) {
-        let instant = clock.now.advanced(by: duration)
-        end.withLock { $0 = max($0 ?? instant, instant) }
     }
 }

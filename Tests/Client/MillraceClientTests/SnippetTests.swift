@@ -1,7 +1,7 @@
 import Logging
 import MillraceClient
+import MillraceTLS
 import NIOCore
-import NIOSSL
 import ServiceLifecycle
 import UnixSignals
 
@@ -130,13 +130,8 @@ private struct Never: RateLimiting {
 }
 
 private func tls(_ configuration: inout MillraceClient.Configuration) throws {
-    var tls = TLSConfiguration.makeClientConfiguration()
-    tls.trustRoots = .file("authority.pem")
-    let context = try NIOSSLContext(configuration: tls)
-    configuration.prepareConnection = { channel in
-        try channel.pipeline.syncOperations.addHandler(
-            NIOSSLClientHandler(context: context, serverHostname: "millrace.internal"))
-    }
+    try configuration.useTLS(ca: "authority.pem")
+    try configuration.useTLS(ca: "authority.pem", serverName: "millrace.internal")
 }
 
 private struct Renderer {

@@ -43,7 +43,7 @@ final class ClientDriver: @unchecked Sendable {
     /// How many connections to nodes there have been.
     let connections: Mutex<Int> = Mutex(0)
     private let metrics: ClientMetrics
-    private let logger: Logger
+    let logger: Logger
     private let inbox = Mutex(Inbox())
     private let lastTrouble = Mutex<String?>(nil)
     /// How many times the clock may have stopped or jumped.
@@ -425,12 +425,15 @@ final class ClientDriver: @unchecked Sendable {
             delegate: self)
         newLink = link
         let bound = NIOLoopBound(link, eventLoop: loop)
+        let found = Address(host: address.host, port: address.port)
+        let host: String = finder.addressesByName.first { $0.addresses.contains(found) }?.name.host ?? address.host
         ClientBootstrap(group: loop)
             .connectTimeout(Self.connectTime)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .channelInitializer { [prepare = configuration.prepareConnection] channel in
+            .channelInitializer { [configuration] channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try prepare?(channel)
+                    try configuration.prepareConnection?(channel)
+                    try configuration.secureConnection?(channel, host)
                     try channel.pipeline.syncOperations.addHandler(bound.value)
                 }
             }

@@ -118,12 +118,21 @@ final class NodeLink: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard state != .ended else { return }
-        unwrapInboundIn(data).withUnsafeReadableBytes { decoder.append($0) }
+        let bytes: ByteBuffer = unwrapInboundIn(data)
+        if state == .greeting, decoder.buffered == 0, Self.isTLSAlert(bytes) {
+            return end(why: "the node speaks TLS: import MillraceTLS, and call useTLS on the client's configuration")
+        }
+        bytes.withUnsafeReadableBytes { decoder.append($0) }
         do throws(ProtocolViolation) {
             while state != .ended, let frame = try decoder.next() { try handle(frame) }
         } catch {
             end(why: "the node broke the protocol: \(error)")
         }
+    }
+
+    /// Whether the bytes begin with an alert of TLS: its type and a version. No frame of a handshake is that long.
+    private static func isTLSAlert(_ bytes: ByteBuffer) -> Bool {
+        bytes.getInteger(at: bytes.readerIndex, as: UInt32.self).map { $0 >> 16 == 0x1503 && $0 & 0xFF00 != 0 } == true
     }
 
     private func scheduleKeepAlive() {
