@@ -108,7 +108,7 @@ extension SystemTests {
             #expect(get.code == 0 && rule?["name"] as? String == "api" && rule?["burst"] as? Int == 4, "\(get)")
             let missing = try Binary.run("rules", "get", "apo", "--http", http[2])
             #expect(missing.code == 1 && missing.errors.contains("'api'"), "\(missing)")
-            let deleted = try Binary.run("rules", "delete", "api", "--http", http[2])
+            let deleted = try Binary.run("rules", "delete", "api", "--force", "--http", http[2])
             #expect(deleted.code == 0, "\(deleted)")
             #expect(try eventually(within: 5) { try cluster.nodes[0].get("/v1/rules/api").status == 404 })
             let again = try Binary.run("rules", "delete", "api", "--http", http[0])

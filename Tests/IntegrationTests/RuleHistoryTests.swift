@@ -27,7 +27,7 @@ extension SystemTests {
                 for _ in 0..<8 where try ask()?.first == 0 { admitted += 1 }
                 #expect((3...5).contains(admitted), "\(admitted) of 5")
                 try apply(burst: 6)
-                _ = try rules("delete", "api")
+                _ = try rules("delete", "api", "--force")
 
                 let history = try rules("history", "api", node: 1)
                 let lines = history.split(separator: "\n")
@@ -43,7 +43,7 @@ extension SystemTests {
                 #expect(admitted <= 5, "the bucket was refilled: \(admitted) of 5")
                 let future = try Binary.run("rules", "rollback", "999999", "--http", http[0])
                 #expect(future.code == 1 && future.errors.contains("no version 999999 yet"), "\(future)")
-                let guessed = try Binary.run("rules", "rollback", "1", "--http", http[2])
+                let guessed = try Binary.run("rules", "rollback", "1", "--force", "--http", http[2])
                 #expect(guessed.code == 0 && guessed.errors.contains("this has deleted api"), "\(guessed)")
                 #expect(cluster.fallen.isEmpty)
             }

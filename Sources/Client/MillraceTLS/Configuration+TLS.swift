@@ -32,5 +32,6 @@ extension MillraceClient.Configuration {
 }
 
 private func isHostName(_ text: String) -> Bool {
-    (1...255).contains(text.utf8.count) && !text.utf8.contains(0) && (try? SocketAddress(ipAddress: text, port: 0)) == nil
+    (1...255).contains(text.utf8.count) && !text.utf8.contains(0)
+        && (try? SocketAddress(ipAddress: text, port: 0)) == nil
 }

@@ -29,15 +29,19 @@ final class ClientTLSTests {
 
     /// A node with this certificate, or without TLS.
     private func withNode(_ made: ThrowawayAuthority.Made?, _ body: (TestCluster) async throws -> Void) async throws {
-        let files = try made.map { TLSFiles(certificate: try write("cert", $0.certificate), key: try write("key", $0.key)) }
+        let files = try made.map {
+            TLSFiles(certificate: try write("cert", $0.certificate), key: try write("key", $0.key))
+        }
         try await TestCluster.with(nodes: 1, [try rule("api", 10, burst: 10)], options: { $0.tls = files }, body)
     }
 
     /// "served", or why a client is not. It names its node by `host`.
     private func outcome(
-        at cluster: TestCluster, host: String = "127.0.0.1", _ change: (inout MillraceClient.Configuration) throws -> Void
+        at cluster: TestCluster, host: String = "127.0.0.1",
+        _ change: (inout MillraceClient.Configuration) throws -> Void
     ) async throws -> String {
-        var own = MillraceClient.Configuration(nodes: .list(cluster.addresses.map { $0.replacing("127.0.0.1", with: host) }))
+        var own = MillraceClient.Configuration(
+            nodes: .list(cluster.addresses.map { $0.replacing("127.0.0.1", with: host) }))
         own.startTimeout = .milliseconds(100)
         try change(&own)
         return try await withClient(of: cluster, { $0 = own }) { client in
@@ -72,8 +76,10 @@ final class ClientTLSTests {
         try await withNode(authority.make(for: ["localhost", "millrace.internal"], addresses: [])) { cluster in
             #expect(try await outcome(at: cluster) { try $0.useTLS(ca: ca) }.contains("is not for '127.0.0.1'"))
             #expect(try await outcome(at: cluster, host: "localhost") { try $0.useTLS(ca: ca) } == "served")
-            #expect(try await outcome(at: cluster) { try $0.useTLS(ca: ca, serverName: "millrace.internal") } == "served")
-            #expect(try await outcome(at: cluster) { try $0.useTLS(ca: ca, serverName: "shop") }.contains("not for 'shop'"))
+            #expect(
+                try await outcome(at: cluster) { try $0.useTLS(ca: ca, serverName: "millrace.internal") } == "served")
+            #expect(
+                try await outcome(at: cluster) { try $0.useTLS(ca: ca, serverName: "shop") }.contains("not for 'shop'"))
         }
     }
 

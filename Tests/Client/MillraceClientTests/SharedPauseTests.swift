@@ -36,7 +36,8 @@ extension SystemTests {
                 .write(to: file, atomically: true, encoding: .utf8)
             defer { try? FileManager.default.removeItem(at: file) }
             try await TestCluster.with([rule], options: { $0.tokensFile = file.path }) { cluster in
-                try await withClient(of: cluster, { ($0.token, $0.nodes) = ("w", .list([cluster.addresses[0]])) }) { a in
+                try await withClient(of: cluster, { ($0.token, $0.nodes) = ("w", .list([cluster.addresses[0]])) }) {
+                    a in
                     try await withClient(of: cluster, { ($0.token, $0.nodes) = ("w", .list([cluster.addresses[1]])) }) {
                         try await body(a, $0)
                     }
@@ -70,7 +71,9 @@ extension SystemTests {
                         return .now
                     }
                     // The other process has its turn by then.
-                    _ = try await eventually { try await a.peek("partner", key: "partner.example").resetAfter > .seconds(2) }
+                    _ = try await eventually {
+                        try await a.peek("partner", key: "partner.example").resetAfter > .seconds(2)
+                    }
                     told = .now
                     return (HTTPResponse(status: .serviceUnavailable, headerFields: [.retryAfter: "5"]), ())
                 }

@@ -21,7 +21,7 @@ class Step:
 
 
 def steps_of(name):
-    """Commands begin with `$ `, and may have a document that ends with `END`."""
+    """Commands begin with `$ `, and may go on after a backslash, or have a document that ends with `END`."""
     steps = []
     for block in re.findall(r"```console\n(.*?)\n```", (ROOT / f"docs/guides/{name}.md").read_text(), re.DOTALL):
         is_in_document = False
@@ -29,6 +29,8 @@ def steps_of(name):
             if is_in_document:
                 steps[-1].command += "\n" + line
                 is_in_document = line != "END"
+            elif steps and steps[-1].command.endswith("\\"):
+                steps[-1].command += "\n" + line
             elif line.startswith("$ "):
                 steps.append(Step(line[2:]))
                 is_in_document = "<<'END'" in line

@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+from itertools import dropwhile, takewhile
 from types import SimpleNamespace
 
 import fastapi
@@ -10,6 +11,7 @@ import pytest
 from guide import Step, follow, move_dev_cluster, step_with, steps_of
 from millrace_client import AsyncClient
 from mock_nodes import ALLOWED, DROP, REFUSED, RESERVED, SETTLED, UNDECIDED, problem
+from ports import free_ports
 from real_nodes import ROOT, STEADY, RealNodes
 
 
@@ -26,9 +28,22 @@ def test_the_guide_prints_what_it_shows(name, tmp_path):
 
 
 @pytest.mark.system
-def test_the_recipes_print_what_they_show_on_their_own_cluster(tmp_path):
-    steps = steps_of("recipes")
+def test_the_recipes_that_bill_nobody_work_on_a_secured_cluster_with_their_scopes(tmp_path):
+    steps = list(takewhile(is_before_billing, steps_of("recipes")))
+    ports = free_ports(6)
+    for step in steps:
+        step.command = re.sub(r":710([123])", lambda match: f":{ports[2 + int(match[1])]}", step.command)
+    follow(steps, [f"127.0.0.1:{port}" for port in ports[:3]], tmp_path)
+
+
+@pytest.mark.system
+def test_the_billing_recipes_print_what_they_show_on_their_own_cluster(tmp_path):
+    steps = list(dropwhile(is_before_billing, steps_of("recipes")))
     follow(steps, move_dev_cluster(steps), tmp_path)
+
+
+def is_before_billing(recipe_step):
+    return not recipe_step.command.startswith("millrace dev")
 
 
 @pytest.mark.parametrize(

@@ -103,6 +103,40 @@ struct MoveStateTests {
         #expect([log.ask().admitted, log.ask().admitted] == [39, 0])
     }
 
+    @Test func aMoveIsInTheHistoryWithItsFirstAuthor() throws {
+        let log = try Log()
+        func attribute(to author: String) {
+            let origin = ChangeOrigin(author: author, wallTimeMs: 7)
+            log.apply(.rules([.attributeMove("r")], RequestID(incarnation: 1, number: 0), by: origin))
+        }
+        attribute(to: "too early")
+        #expect(log.state.ruleMoves.isEmpty)
+        _ = log.ask()
+        var move = PastRuleMove(
+            version: log.state.applied, name: "r", origin: .unknown, cause: "a call for several permits")
+        #expect(log.state.ruleMoves == [move])
+        for author in ["search", "payments"] { attribute(to: author) }
+        log.apply(.rules([.delete("r")], RequestID(incarnation: 1, number: 0)))
+        move.origin = ChangeOrigin(author: "search", wallTimeMs: 7)
+        #expect(log.state.ruleMoves == [move] && log.state.ruleChanges.count == 2)
+    }
+
+    @Test func aChangeThatMovesARuleIsAMoveToo() throws {
+        #expect(try Log(countedBy: .log).state.ruleMoves.isEmpty)
+        let log = try Log()
+        try log.addQuota()
+        #expect(log.state.ruleMoves.map(\.version) == [log.state.applied])
+    }
+
+    @Test func theLastFormatGetsNoChangeThatItsNodesCannotRead() throws {
+        let rule = try Rule(name: "r", limit: .unlimited).with(quotas: [Quota(tokens: 5, per: .calendar(.day))])
+        #expect(RuleChange.put(rule).refusal(in: .rows) == nil)
+        for change in [RuleChange.attributeMove("r"), .put(try rule.keeping(Bookkeeping(keepWindows: 0)))] {
+            #expect(change.refusal(in: .rows)?.hasSuffix("needs log format 16: upgrade all nodes first") == true)
+            #expect(change.refusal(in: .audit) == nil)
+        }
+    }
+
     @Test func afterACrashACallMustSayWhatItsKeyMayHaveUsed() throws {
         let log = try Log()
         log.cover(used: 0, hasFollowed: true)
