@@ -556,7 +556,7 @@ export interface KeyState {
 export interface PastRefusal {
   at: string;
   /** It is "room" if the key was new, and its limit had no room for more keys. */
-  refusedBy: "rate" | "quota" | "block" | "room";
+  refusedBy: "rate" | "quota" | "block" | "room" | "slots";
   /** The period of the quota that has refused, such as "month", if the node knows it. */
   per?: string;
   /** The key has lacked overage after that quota. */

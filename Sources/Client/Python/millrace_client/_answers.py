@@ -155,7 +155,7 @@ class Refusal:
     """A call that a limit of the key has refused."""
 
     at: datetime
-    refused_by: Literal["rate", "quota", "block", "room"]
+    refused_by: Literal["rate", "quota", "block", "room", "slots"]
     """It is "room" if the key was new, and its limit had no room for more keys."""
     per: str | None
     """The period of the quota that has refused, such as "month", if the node knows it."""
