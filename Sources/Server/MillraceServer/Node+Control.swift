@@ -212,6 +212,10 @@ extension Node: NodeControl {
         (try? await driver.withRuntime { runtime, _ in runtime.ruleChanges }) ?? []
     }
 
+    public func ruleMoves() async -> [PastRuleMove] {
+        (try? await driver.withRuntime { runtime, _ in runtime.ruleMoves }) ?? []
+    }
+
     public func delete(rule name: String, by author: String, force: Bool) async throws(ControlError) -> Bool {
         // The log accepts only valid names.
         guard Rule.isName(name) else { return false }
@@ -233,7 +237,7 @@ extension Node: NodeControl {
     public func losses(applying parts: [RuleFile.Contents], deleting: Leftovers) async throws(ControlError)
         -> [RuleLoss]
     {
-        try await ruleChanger.survey(of: deleting.changes + changes(applying: parts)).losses
+        try await ruleChanger.losses(of: deleting.changes + changes(applying: parts))
     }
 
     /// Gives the keys' own time zones the offsets of this node's table, which the rules' zones get too.

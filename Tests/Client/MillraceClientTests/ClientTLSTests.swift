@@ -59,13 +59,13 @@ final class ClientTLSTests {
 
     @Test func aClientIsServedIfItTrustsTheAuthorityAndHearsWhyOtherwise() async throws {
         let (trusted, other) = (try write("trusted", authority.pem), try write("other", ThrowawayAuthority().pem))
-        try await withNode(authority.make()) { cluster in
+        try await withNode(authority.make()) { cluster throws in
             #expect(try await outcome(at: cluster) { try $0.useTLS(ca: trusted) } == "served")
             #expect(try await outcome(at: cluster) { _ in }.contains("the node speaks TLS: import MillraceTLS"))
             #expect(try await outcome(at: cluster) { try $0.useTLS(ca: other) }.contains("authority in '\(other)'"))
             #expect(try await outcome(at: cluster) { try $0.useTLS() }.contains("not from an authority of the system"))
         }
-        try await withNode(nil) { cluster in
+        try await withNode(nil) { cluster throws in
             let outcome = try await outcome(at: cluster) { try $0.useTLS(ca: trusted) }
             #expect(outcome.contains("start the node with --tls-cert"))
         }
@@ -73,7 +73,7 @@ final class ClientTLSTests {
 
     @Test func theCertificateMustHaveTheNodesName() async throws {
         let ca = try write("trusted", authority.pem)
-        try await withNode(authority.make(for: ["localhost", "millrace.internal"], addresses: [])) { cluster in
+        try await withNode(authority.make(for: ["localhost", "millrace.internal"], addresses: [])) { cluster throws in
             #expect(try await outcome(at: cluster) { try $0.useTLS(ca: ca) }.contains("is not for '127.0.0.1'"))
             #expect(try await outcome(at: cluster, host: "localhost") { try $0.useTLS(ca: ca) } == "served")
             #expect(
@@ -84,8 +84,9 @@ final class ClientTLSTests {
     }
 
     @Test func aClientFollowsTheAuthoritysFile() async throws {
-        try await withNode(authority.make()) { cluster in
-            for (before, after) in [(try ThrowawayAuthority().pem, authority.pem), (authority.pem, "half a fi")] {
+        try await withNode(authority.make()) { cluster throws in
+            let (trusted, other) = try (authority.pem, ThrowawayAuthority().pem)
+            for (before, after) in [(other, trusted), (trusted, "half a fi")] {
                 let outcome = try await outcome(at: cluster) {
                     try $0.useTLS(ca: write("ca", before))
                     _ = try write("ca", after)
@@ -99,7 +100,7 @@ final class ClientTLSTests {
         var tls = TLSConfiguration.makeClientConfiguration()
         tls.trustRoots = .file(try write("trusted", authority.pem))
         let context = try NIOSSLContext(configuration: tls)
-        try await withNode(authority.make()) { cluster in
+        try await withNode(authority.make()) { cluster throws in
             let outcome = try await outcome(at: cluster) {
                 $0.prepareConnection = { channel in
                     try channel.pipeline.syncOperations.addHandler(

@@ -32,7 +32,7 @@ extension SystemTests {
             _ body: (MillraceClient, MillraceClient) async throws -> Void
         ) async throws {
             let file = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-tokens-\(UUID())")
-            try TokenList.line(AccessToken(name: "worker", secret: "w", scopes: scopes))
+            try TokenList.line(of: AccessToken(name: "worker", secret: "w", scopes: scopes))
                 .write(to: file, atomically: true, encoding: .utf8)
             defer { try? FileManager.default.removeItem(at: file) }
             try await TestCluster.with([rule], options: { $0.tokensFile = file.path }) { cluster in

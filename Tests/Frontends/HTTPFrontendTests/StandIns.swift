@@ -128,6 +128,8 @@ final class ScriptedControl: NodeControl {
 
     func catchUp() async -> Bool { isReady == .ready }
 
+    func ruleMoves() async -> [PastRuleMove] { [] }
+
     func ruleChanges() async -> [PastRuleChange] { state.withLock { $0.changes } }
 
     func rollBack(to version: UInt64, prefix: String, by author: String, force: Bool = false) async throws(ControlError)

@@ -59,6 +59,9 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// The last changes of the rules that this node knows, newest first. They may be outdated, like ``rules()``.
     func ruleChanges() async -> [PastRuleChange]
 
+    /// The rules' moves to the log that this node knows, newest first. They may be outdated, like ``rules()``.
+    func ruleMoves() async -> [PastRuleMove]
+
     /// What the nodes that answer at once know of these keys. The times count from 1970.
     func traces(of keys: [(rule: String, key: [UInt8])]) async -> KeyFindings
 
