@@ -399,7 +399,8 @@ final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
                 respond(response, on: stream)
                 return true
             case .undecided(let exchange, let requests):
-                call.ticket = waiting.submit(requests, of: exchange, from: self, stream: stream)
+                call.ticket = waiting.submit(
+                    requests, of: exchange, from: self, stream: stream, by: call.caller?.name ?? "")
                 wait(&call, on: stream)
             }
         case .getRateLimits: return try getRateLimits(message, of: &call, on: stream)

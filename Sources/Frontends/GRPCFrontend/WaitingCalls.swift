@@ -13,9 +13,12 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         var missing: Int = 0
         /// Where the answer goes; nil once nobody waits for it.
         var caller: (connection: ConnectionHandler, stream: HTTP2StreamID)?
+        /// For the history, if the call moves a rule to the log.
+        let author: String
         let hangUp = HangUp()
 
-        init(_ exchange: any Exchange, caller: (ConnectionHandler, HTTP2StreamID)) {
+        init(_ exchange: any Exchange, caller: (ConnectionHandler, HTTP2StreamID), author: String) {
+            self.author = author
             self.exchange = exchange
             self.caller = caller
         }
@@ -46,10 +49,10 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
     /// Submits what an exchange could not decide at once. The answer goes to the connection.
     func submit(
         _ requests: [PendingRequest], of exchange: any Exchange, from connection: ConnectionHandler,
-        stream: HTTP2StreamID
+        stream: HTTP2StreamID, by author: String
     ) -> Ticket {
         eventLoop.preconditionInEventLoop()
-        let call = Call(exchange, caller: (connection, stream))
+        let call = Call(exchange, caller: (connection, stream), author: author)
         submit(requests, for: call)
         return Ticket(call: call)
     }
@@ -58,6 +61,7 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         call.missing = requests.count
         submit(
             requests.map { request in
+                path.noteCaller(call.author, of: request)
                 var request = request
                 lastNumber += 1
                 waiting[lastNumber] = (call, request.number)

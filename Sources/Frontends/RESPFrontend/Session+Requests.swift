@@ -1,3 +1,4 @@
+import MillraceAccessTokens
 import MillraceLimiterCore
 
 /// The requests for tokens.
@@ -180,7 +181,10 @@ extension Session {
         let place = replies.append(.waiting(awaited))
         var call = Call(
             taking: cost, from: bucket, key: KeyBytes(copying: key), number: UInt64(number) << 32 | UInt64(place))
-        if let id { call = call.idempotent(by: id.key).noted(id.note) }
+        if let id {
+            call = call.idempotent(by: id.key).noted(id.note)
+            path.noteCaller(token?.name ?? "", of: call.request)
+        }
         requests.append(call.request)
     }
 

@@ -44,6 +44,18 @@ import Testing
         }
     }
 
+    @Test func aRuleInUseHasItsOwnTypeUnlessDataIsAtStakeToo() async throws {
+        try await Bench.run { bench in
+            let calls = RuleLoss(rule: "api", kind: .calls)
+            for (losses, type) in [([calls], "rule-in-use"), ([calls, Self.loss], "would-lose-data")] {
+                bench.control.state.withLock { $0.losses = losses }
+                let refusal = try await bench.call("DELETE", "/v1/rules/api")
+                #expect(
+                    refusal.status == 409 && refusal.body.contains(type) && refusal.body.contains(#""kind":"calls""#))
+            }
+        }
+    }
+
     @Test func onlyThoseWhoMayListKeysSeeTheirNames() async throws {
         let tokens = ["rules:", "read"].map { AccessToken(name: "t", secret: $0, scopes: [Scope($0)!]) }
         let list = try TokenList(tokens.map(TokenList.line(of:)).joined(separator: "\n"))

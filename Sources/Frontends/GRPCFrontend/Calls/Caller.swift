@@ -16,6 +16,9 @@ final class Caller: DomainCaller, Sendable {
         (self.token, self.address, self.rejected) = (token, address, rejected)
     }
 
+    /// The name shown in the rule history.
+    var name: String { token?.name ?? "" }
+
     /// Throws unless it may call the method for some rules. Gubernator's keys belong to no rule.
     func authorize(_ method: Method) throws(CallFailure) {
         guard let token, method == .getRateLimits ? !token.decides.isAll : token.decides.isEmpty else { return }

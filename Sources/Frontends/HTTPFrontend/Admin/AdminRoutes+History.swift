@@ -20,10 +20,17 @@ extension AdminRoutes {
                 guard let domain = change.after ?? change.before else { return rule == nil && reach.isAll }
                 return (rule == nil || domain.name == rule) && reach.includes(domain.ruleNamePrefix)
             }.prefix(top))
-        return try await rendering.run(for: caller) { AdminRoutes.response(changes, domains, isCurrent: isCurrent) }
+        let moves = Array(
+            await control.ruleMoves().filter { (rule == nil || $0.name == rule) && reach.includes($0.name) }.prefix(top)
+        )
+        return try await rendering.run(for: caller) {
+            AdminRoutes.response(changes, domains, moves, isCurrent: isCurrent)
+        }
     }
 
-    private static func response(_ changes: [PastRuleChange], _ domains: [PastDomainChange], isCurrent: Bool)
+    private static func response(
+        _ changes: [PastRuleChange], _ domains: [PastDomainChange], _ moves: [PastRuleMove], isCurrent: Bool
+    )
         -> Response
     {
         var json = JSONText()
@@ -42,6 +49,9 @@ extension AdminRoutes {
             if !domains.isEmpty {
                 json.field(
                     "domainChanges", raw: String(buffer: AdminJSON.encode(domains.map(Answers.DomainChange.init))))
+            }
+            if !moves.isEmpty {
+                json.field("moves", raw: String(buffer: AdminJSON.encode(moves.map(Answers.Move.init))))
             }
             if !isCurrent { json.field("stale", true) }
         }

@@ -41,6 +41,14 @@ extension AdminRoutes {
     static func problem(_ error: ControlError, for caller: Caller) -> Problem {
         guard !error.losses.isEmpty else { return problem(error) }
         let entries: [LossList.Entry] = error.losses.map { LossList.Entry($0, for: caller) }
+        let members: [(name: String, json: String)] = [("losses", String(buffer: AdminJSON.encode(entries)))]
+        guard error.losses.contains(where: { $0.kind != .calls }) else {
+            return Problem(
+                status: .conflict, name: "rule-in-use", title: "The rule is in use",
+                detail: ControlError.list(entries.map(\.text)),
+                remedy: "nothing was changed: stop the calls first, since they would get errors. If the rule may go, "
+                    + "send it again with '?force=true'", members: members)
+        }
         let advice: String =
             error.losses.contains { loss in
                 switch loss.kind {
@@ -54,7 +62,7 @@ extension AdminRoutes {
             detail: ControlError.list(entries.map(\.text)),
             remedy: "nothing was changed: keep what the keys need, or change those keys first. If it may go, export "
                 + "the usage, and send it again with '?force=true'" + advice,
-            members: [("losses", String(buffer: AdminJSON.encode(entries)))])
+            members: members)
     }
 }
 

@@ -41,6 +41,18 @@ extension Answers {
         }
     }
 
+    /// A rule's move to the log.
+    struct Move: Encodable {
+        let version: UInt64
+        let atMs: Int64
+        let by, rule, cause: String
+
+        init(_ move: PastRuleMove) {
+            (version, atMs, by) = (move.version, move.origin.wallTimeMs, move.origin.author)
+            (rule, cause) = (move.name, move.cause)
+        }
+    }
+
     struct DomainChange: Encodable {
         struct Line: Encodable {
             let descriptor: String

@@ -138,10 +138,10 @@ struct BatchRoute: Sendable {
     private func finish(_ asked: [PendingRequest], _ apart: [JoinedCall]) async throws -> (
         [Call.Answer], [CollectedResponse]
     ) {
-        guard !apart.isEmpty else { return (await acquirer.pending.decide(all: asked, by: acquirer.handler), []) }
+        guard !apart.isEmpty else { return (await acquirer.decide(all: asked), []) }
         return try await withThrowingTaskGroup(of: (place: Int, response: CollectedResponse).self) { group in
             for (place, call) in apart.enumerated() { group.addTask { (place, try await response(to: call)) } }
-            let decided: [Call.Answer] = await acquirer.pending.decide(all: asked, by: acquirer.handler)
+            let decided: [Call.Answer] = await acquirer.decide(all: asked)
             var responses: [(place: Int, response: CollectedResponse)] = []
             for try await next in group { responses.append(next) }
             return (decided, responses.sorted { $0.place < $1.place }.map(\.response))

@@ -32,6 +32,8 @@ final class Checker: Sendable {
     /// Answers a request that the event loop has passed on. Throws as ``Acquirer`` does.
     func respond(to request: CheckRequest, _ head: HTTPRequest, client channel: any Channel) async throws -> Response {
         guard var chain = try chain(of: request, from: channel.remoteAddress) else { return Response(status: .ok) }
+        var acquirer: Acquirer = acquirer
+        if request.id != nil { acquirer.author = token(in: request.fields)?.name ?? "" }
         var step: Acquirer.Step = chain.step(by: acquirer)
         while case .undecided(let pending, let answer) = step {
             let decision: Decision = try await acquirer.decision(of: pending, for: answer, client: channel)

@@ -50,8 +50,7 @@ extension Acquirer {
     private func decide(_ requests: [PendingRequest], of check: inout RateLimitJSON) async {
         await withTaskGroup(of: (UInt64, Call.Answer).self) { group in
             for request in requests {
-                let (pending, handler) = (pending, handler)
-                group.addTask { (request.number, await pending.decide(request, by: handler)) }
+                group.addTask { (request.number, await decide(all: [request])[0]) }
             }
             for await (number, answer) in group { check.take(answer, to: number) }
         }

@@ -372,6 +372,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         // A visitor may see the answer to a proxy.
         asked = (answer, form(of: request, leader: hasID && request.check == nil ? leader() : nil))
         repeatable = hasID ? request : nil
+        router.acquirer.path.noteCaller(router.name(ofSenderOf: request), of: pending)
         mailbox.submit(pending, for: self)
     }
 

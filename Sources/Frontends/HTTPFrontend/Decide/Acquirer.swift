@@ -20,6 +20,8 @@ struct Acquirer: Sendable {
     var suggestsRules: Bool = true
     /// The caller's token; nil if it may ask under all rules.
     var limitedToken: AccessToken?
+    /// The caller's name, for the history if its call moves a rule to the log.
+    var author: String = ""
 
     /// The maximum for `waitMs`, in nanoseconds. Longer times are shortened to this.
     static let maximumWait: Int64 = 3_600_000_000_000
@@ -36,11 +38,18 @@ struct Acquirer: Sendable {
 
     /// The acquirer for one caller's request. Throws unless the caller may ask under some rules.
     func serving(_ caller: Caller) throws(Problem) -> Acquirer {
-        guard let token = caller.token, !token.decides.isAll else { return self }
+        var serving: Acquirer = self
+        serving.author = caller.name
+        guard let token = caller.token, !token.decides.isAll else { return serving }
         try caller.needSome(.decide)
-        var limited: Acquirer = self
-        limited.limitedToken = token
-        return limited
+        serving.limitedToken = token
+        return serving
+    }
+
+    /// Submits requests to the runtime together, and waits for their answers.
+    func decide(all requests: consuming [PendingRequest]) async -> [Call.Answer] {
+        for i in requests.indices { path.noteCaller(author, of: requests[i]) }
+        return await pending.decide(all: requests, by: handler)
     }
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
@@ -65,7 +74,7 @@ struct Acquirer: Sendable {
     func decision(of request: PendingRequest, for answer: DecisionAnswer, client channel: any Channel) async throws
         -> Decision
     {
-        let decision: Decision = await pending.decide(request, by: handler).decision
+        let decision: Decision = await decide(all: [request])[0].decision
         if let cause = decision.cause { throw answer.problem(cause) }
         return try await waitForTurn(decision, client: channel)
     }
@@ -105,7 +114,7 @@ struct Acquirer: Sendable {
     func answer(to submission: Submission) async -> Call.Answer {
         switch submission {
         case .answered(let answer): answer
-        case .pending(let request): await pending.decide(request, by: handler)
+        case .pending(let request): await decide(all: [request])[0]
         }
     }
 

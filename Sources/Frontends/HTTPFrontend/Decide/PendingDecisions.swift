@@ -27,13 +27,8 @@ final class PendingDecisions: DecisionSink {
     /// The number of waiting requests.
     var count: Int { state.withLock { $0.groups.values.reduce(0) { $0 + $1.missing } } }
 
-    /// Submits a request, with a number of its own, and waits for the answer. It ignores cancellation, because the
-    /// handler always decides in the end.
-    func decide(_ request: PendingRequest, by handler: any PendingRequestHandler) async -> Call.Answer {
-        await decide(all: [request], by: handler)[0]
-    }
-
-    /// The same for the requests of a batch. Their answers have the same order.
+    /// Submits requests, with numbers of its own, and waits for their answers, which have the same order. It ignores
+    /// cancellation, because the handler always decides in the end.
     func decide(all requests: consuming [PendingRequest], by handler: any PendingRequestHandler) async -> [Call.Answer]
     {
         precondition(requests.count <= Self.places, "\(requests.count) requests in one group")

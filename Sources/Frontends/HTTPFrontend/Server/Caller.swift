@@ -9,7 +9,7 @@ struct Caller: Sendable {
     let name: String
 
     /// The header field in which `millrace` sends the user's name.
-    private static let userField = HTTPField.Name("Millrace-User")!
+    static let userField = HTTPField.Name("Millrace-User")!
 
     init(token: AccessToken) {
         self.token = token
@@ -17,9 +17,12 @@ struct Caller: Sendable {
     }
 
     /// The caller of a node that needs no tokens.
-    init(of head: HTTPRequest) {
+    init(of head: HTTPRequest) { self.init(user: head.headerFields[Caller.userField]) }
+
+    /// The same by the value of its ``userField``.
+    init(user: String?) {
         token = nil
-        name = head.headerFields[Caller.userField].map { "user:" + $0.filter { $0.isASCII && !$0.isWhitespace } } ?? ""
+        name = user.map { "user:" + $0.filter { $0.isASCII && !$0.isWhitespace } } ?? ""
     }
 
     /// Throws unless the caller has this scope.

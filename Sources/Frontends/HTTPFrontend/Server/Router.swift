@@ -340,6 +340,14 @@ struct Router: Sendable {
         access.isOpen || token(fields.first(name: "authorization")) != nil || checker.token(in: fields) != nil
     }
 
+    /// The name that the history shows for the sender of a plain request.
+    func name(ofSenderOf request: PlainRequest) -> String {
+        // The other fields of a check are a visitor's.
+        if let check = request.check { return checker.token(in: check.fields)?.name ?? "" }
+        return token(request.authorization)?.name
+            ?? Caller(user: request.head.headers.first(name: Caller.userField.rawName)).name
+    }
+
     /// Whether the sender of a plain request may take tokens. ``respond(_:client:body:)`` says why not.
     ///
     /// It sets `limitedToken` as in ``Acquirer/limitedToken``.

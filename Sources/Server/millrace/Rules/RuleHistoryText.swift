@@ -8,7 +8,7 @@ import MillraceTerminalOutput
 struct RuleHistoryText {
     private(set) var lines: [String] = []
 
-    /// One change of a rule or of a domain.
+    /// One change of a rule or of a domain, or a rule's move to the log.
     private struct Entry {
         var version: UInt64
         var atMs: Int64
@@ -34,14 +34,18 @@ struct RuleHistoryText {
                 version: $0.version, atMs: $0.atMs, by: $0.by,
                 lines: !isKnown ? ["? \($0.rule)"] : lines.isEmpty ? unseen : lines)
         }
-        let all: [Entry] = (domains + rules).sorted { $0.version > $1.version }
-        var last: UInt64?
+        let moves: [Entry] = (answer.moves ?? []).map {
+            Entry(
+                version: $0.version, atMs: $0.atMs, by: $0.by,
+                lines: ["~ \($0.rule) moved to the log, after \($0.cause)".visible])
+        }
+        let all: [Entry] = (domains + rules + moves).sorted { $0.version > $1.version }
+        var last: String?
         for entry in all.prefix(top) {
             // Earlier releases remember the author only with the rules.
-            if entry.version != last {
-                lines.append(RuleHistoryText.heading(rules.first { $0.version == entry.version } ?? entry))
-            }
-            last = entry.version
+            let heading: String = RuleHistoryText.heading(rules.first { $0.version == entry.version } ?? entry)
+            if heading != last { lines.append(heading) }
+            last = heading
             lines += entry.lines.map { "  " + $0 }
         }
         if all.count >= top { lines.append("… --top shows more than these \(top) changes") }
@@ -82,7 +86,16 @@ private struct Answer: Decodable {
         var after: RuleObject?
     }
 
+    struct Move: Decodable {
+        var version: UInt64
+        var atMs: Int64
+        var by: String
+        var rule: String
+        var cause: String
+    }
+
     var changes: [Change]
+    var moves: [Move]?
     var domainChanges: [DomainChange]?
 }
 

@@ -19,7 +19,7 @@ extension RulesCommand {
                 --prune, those with the prefix are deleted in the same change.
 
                 The cluster refuses a change that would take usage out of the export, remove a plan that keys have, \
-                or end a journal. It names what is at stake, and so does --dry-run.
+                end a journal, or delete a rule that has had calls lately. It names what is at stake, and so does --dry-run.
                 """)
 
         @Option(
@@ -120,8 +120,8 @@ extension RulesCommand {
             let losses: [LossList.Entry] = try JSONDecoder().decode(LossList.self, from: judged).losses
             for loss in losses { say("! " + loss.text.visible) }
             guard losses.isEmpty || force.force else {
-                throw StartFailure(
-                    .failed, "the cluster would refuse this, because it loses data: --force accepts that")
+                let harm: String = losses.allSatisfy { $0.kind == "calls" } ? "deletes a rule in use" : "loses data"
+                throw StartFailure(.failed, "the cluster would refuse this, because it \(harm): --force accepts that")
             }
         }
 

@@ -7,7 +7,8 @@ extension RulesCommand {
         static let configuration = CommandConfiguration(
             abstract: "Remove one rule, or a domain with all its rules.",
             discussion: """
-                The cluster refuses this while keys have usage in the export, plans, terms or credits, and names them. \
+                The cluster refuses this if the rule has had calls lately, since its callers would get errors. It also \
+                refuses while keys have usage in the export, plans, terms or credits, and names them. \
                 After --force, a rollback brings the rule back with all of that, but not for ever.
                 """)
 
