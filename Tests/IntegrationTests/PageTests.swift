@@ -102,7 +102,7 @@ extension SystemTests {
                         try browser.type("\n", into: "#keys [data-name*=\(name)] a")
                         try browser.wait(for: "\(left) of 9 tokens left", in: "#followed", meanwhile: ask)
                     }
-                    #expect(try HTTPCall.send("DELETE /v1/rules/api", port: node.httpPort).status == 200)
+                    #expect(try HTTPCall.send("DELETE /v1/rules/api?force=true", port: node.httpPort).status == 200)
                     try browser.wait(for: "There is no rule 'api'", in: "#follow-note")
                     try browser.click("#to-cluster")
                     try browser.wait(for: "No rules yet", in: "#no-rules")
