@@ -42,6 +42,14 @@ struct RefusalInquiryTests {
         #expect(inquiries.receive([:], to: 3, from: NodeID(2), now: now) == nil)
     }
 
+    @Test func theQuestionAboutOneKeyAndItsAnswerHaveTheBytesOfTheLastRelease() {
+        func word(_ low: UInt8, bytes: Int = 8) -> [UInt8] { [low] + Array(repeating: 0, count: bytes - 1) }
+        let question: [[UInt8]] = [[0x46, 0], word(7), word(1, bytes: 4), word(1), word(2)]
+        #expect(RefusalMessage.question(number: 7, [BucketID(high: 1, low: 2)]).bytes == Array(question.joined()))
+        let answer: [[UInt8]] = [[0x46, 1], word(7), word(1, bytes: 4), [5, 3, 1]]
+        #expect(RefusalMessage.answer(number: 7, [refusal(at: -5, .block)]).bytes == Array(answer.joined()))
+    }
+
     @Test func messagesSurviveTheirEncodingAndNoPartOfOneIsTaken() throws {
         let causes: [PastRefusal.Cause] = [
             .rate, .block, .room, .quota(nil), .quota(.calendar(.month)), .cap(.calendar(.month)), .slots,
