@@ -54,5 +54,14 @@ import Testing
         }
         // SwiftPM plans the whole build, and refuses unsafe flags. `SeparatePackageTests` compiles the client itself.
         try run("swift", "build", "--package-path", app, "--product", "Store", "-debug-info-format", "none")
+
+        let manifest: String = Binary.text(of: "\(app)/Package.swift")
+        _ = try folder.write(
+            "app/Package.swift",
+            manifest.replacing("traits: []", with: #"traits: ["TLS"]"#).replacing("MillraceClient", with: "MillraceTLS")
+        )
+        try run("swift", "package", "--package-path", app, "update")
+        let resolved: String = Binary.text(of: "\(app)/Package.resolved")
+        #expect(resolved.contains("swift-nio-ssl") && !resolved.contains("swift-crypto"))
     }
 }
