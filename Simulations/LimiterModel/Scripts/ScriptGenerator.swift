@@ -303,7 +303,7 @@ package struct ScriptGenerator {
             if chance(anew) { rule.criticalPercent = chance(15) ? 20 : 0 }
             if chance(anew) { rule.rememberIdsFor = pick([300, 3_600, 86_400, 30 * 86_400]) }
             if chance(anew) { rule.otherFields = ScriptGenerator.otherFields.filter { _ in chance(15) } }
-            if chance(anew) { rule.keepWindows = pick([nil, nil, 1, 2, 12, 400]) }
+            if chance(anew) { rule.keepWindows = pick([nil, nil, 0, 2, 12, 400]) }
             if chance(anew) { rule.countsDays = chance(25) }
             if chance(anew) { rule.notifyAt = pick([[], [80, 100], [10, 50, 120]]) }
             if chance(anew) { rule.notifyAtCredits = pick([[], [0], [20, 5, 0]]) }
@@ -399,7 +399,10 @@ extension Model.Rule {
         if !hasWindows { (keepWindows, countsDays, notifyAt, notifyAtCredits, journal) = (nil, false, [], [], nil) }
         if !quotas.allowOverage { overage = nil }
         for (name, plan) in plans where !(plan.quotas ?? quotas).allowOverage { plans[name]!.overage = nil }
+        if keepWindows == 0, bills { keepWindows = 1 }
     }
+
+    private var bills: Bool { journal != nil || overage != nil || plans.values.contains { $0.overage != nil } }
 
     /// Whether a rules file may have it.
     var isValid: Bool {
@@ -410,7 +413,7 @@ extension Model.Rule {
             overage == nil || quotas.allowOverage,
             plans.values.allSatisfy({ $0.overage == nil || ($0.quotas ?? quotas).allowOverage }),
             plans.values.count(where: { $0.network != nil }) < 2, delay == nil || criticalPercent == 0,
-            !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow,
+            !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow, keepWindows != 0 || !bills,
             hasWindows || keepWindows == nil && !countsDays && notifyAt.isEmpty && notifyAtCredits.isEmpty
         else { return false }
         return rate != nil || !quotas.isEmpty && delay == nil && criticalPercent == 0

@@ -103,9 +103,11 @@ extension Model {
         part.plan = rule.known(late.plan)
         let (name, cost): (Name, Int) = (part.permit.name, part.permit.cost)
         let own: Limits = rule.limits(of: name.key, plan: part.plan, terms: self[name].terms)
+        // It does not move its key back to a plan that the key has left.
+        let asked: String? = own.periods.allSatisfy(\.period.slides) ? late.plan : self[name].askedPlan ?? late.plan
         var present: Limits = rule.limits(
-            of: name.key, plan: rule.known(self[name].storedPlan) ?? part.plan, terms: self[name].terms)
-        present.askedPlan = late.plan
+            of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(asked), terms: self[name].terms)
+        present.askedPlan = asked
         let earlier: [(period: Period, tokens: Int?)] = own.periods.filter { period, _ in
             guard part.windows[period.counter] != nil, now < part.finalAt[period.counter] ?? -.infinity else {
                 return false

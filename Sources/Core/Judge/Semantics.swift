@@ -86,6 +86,11 @@ package struct Semantics: Equatable, Sendable {
     package var returnsHeldTokens: Bool = false
     /// A change of rate forgets the waiting turns, so tokens can come back ahead of them.
     package var forgetsTurnsAtNewRate: Bool = false
+    /// After a change of rate, turns begin to drain in the order in which they were given, even if a later one was due
+    /// first.
+    package var drainsTurnsAsGiven: Bool = false
+    /// A waiting call whose usage was replaced keeps other tokens from coming back to its window, once that has ended.
+    package var holdsResetTurns: Bool = false
     /// Notices take a waiting call's tokens for spent, and refunds its credits.
     package var spendsWaitingCalls: Bool = false
     /// A key lends although the log cannot note the loan, and a refund then returns nothing.

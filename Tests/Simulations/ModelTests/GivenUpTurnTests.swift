@@ -42,6 +42,20 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [third, third, other, third, other]) == [1, 2, 4, 6, 7])
     }
 
+    @Test func aTurnWhoseUsageWasReplacedKeepsNoOtherOnTheBill() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 20), quotas: monthly(100))
+        rule.plans["b"] = Model.Plan(quotas: monthly(50))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        for cost in [20, 10] { run.take(cost) }
+        run.change(.used(0, per: nil))
+        run.take(5, at: 1)
+        run.change(.newWindow)
+        for plan in ["b", nil] { run.take(1, plan: plan) }
+        run.perform(.hangUp(node: 1))
+        #expect(run.look()?.quotas[0].previousUsed == 0 && run.disagreement == nil)
+    }
+
     @Test func aPromptRepeatGetsItsTurnFromTheOwnerThatStops() throws {
         put(burst: 1, per: 3)
         let (owner, call) = (try run.owner(), Model.Call.acquire([Model.Permit("r", "k")]))

@@ -35,6 +35,22 @@ struct LateCommitTests {
         #expect(settled == .init(returned: 40, isAfterFinalBill: true))
     }
 
+    @Test func afterTheExpiryItMovesNoKeyBackToItsFormerPlan() {
+        var rule = Model.Rule("r", quotas: monthly(10), plans: ["big": Model.Plan(quotas: monthly(500))])
+        rule.journal = .calendar(.month)
+        let run = ModelRun(rule)
+        run.change(.plan("big"))
+        run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 20)], life: 60, billsProgress: true))
+        run.perform(.wait(seconds: 200))
+        run.take(4)
+        run.change(.plan(nil))
+        run.take(1)
+        run.call(.commit(id: 1, actual: 3))
+        run.call(.journal(rule: "r"))
+        let rows = run.call(.pastUsage(rule: "r", key: "k", per: .calendar(.month), seconds: hour)).past?.rows ?? []
+        #expect(rows.map(\.plan) == ["big", nil] && rows.map(\.used) == [7, 1] && run.disagreement == nil)
+    }
+
     @Test func theWindowOfAnotherPlanIsNoGainToTheKey() {
         let settled = commit(after: 90, plans: ["big": Model.Plan(quotas: monthly(500))])
         #expect(settled == .init(returned: 0, isAfterFinalBill: true))

@@ -26,6 +26,18 @@ struct RateInForceTests {
         #expect(run.look()?.rateRemaining == 1 && run.disagreement == nil)
     }
 
+    @Test func turnsDrainFromTheirOwnTimesAlsoIfALaterOneIsDueFirst() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 10)).counted(by: .log)
+        (rule.plans["fast"], rule.delay) = (Model.Plan(rate: Model.Rate(1, per: 5, burst: 10)), 3_600)
+        let run = ModelRun(rule)
+        for cost in [10, 2] { run.take(cost) }
+        run.change(.plan("fast"))
+        // The turn of 2 is due after 120 s, and this one after 100 s. Its tokens have drained by then.
+        run.take(4)
+        run.perform(.wait(seconds: 130))
+        #expect(run.look()?.rateRemaining == 10 && run.disagreement == nil)
+    }
+
     @Test func aCallThatBeginsABlockLeavesItsLastPermitsRateInForce() {
         let run = run(blockFor: 30)
         run.take(4, plan: "pro")

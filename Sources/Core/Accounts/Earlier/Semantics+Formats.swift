@@ -38,6 +38,8 @@ extension Semantics {
             chargesLateCommitsNow = true
             callsDroppedRowsFinal = true
             stampsExemptTokens = true
+            drainsTurnsAsGiven = true
+            holdsResetTurns = true
         }
     }
 }

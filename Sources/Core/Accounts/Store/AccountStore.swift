@@ -76,7 +76,7 @@ struct AccountStore: Sendable {
             planEnd: planEnds[id], terms: terms, zone: terms?.terms.timeZone.flatMap { details.zones[$0.name] },
             block: blocks[id].filter { $0.until > clock.time },
             bucket: keys.rate(of: id, in: open).flatMap {
-                $0.keptUntil > now ? LoggedBucket($0, pledges[id], at: now) : nil
+                $0.keptUntil > now ? LoggedBucket($0, pledges[id], at: now, setting.semantics) : nil
             },
             loans: loans[id], waitingCalls: waitingCalls[id],
             kept: kept.cells[id].filter { !clock.isPast($0.keptUntil) },

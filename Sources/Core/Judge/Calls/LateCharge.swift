@@ -40,16 +40,27 @@ package struct LateCharge {
     package func apply(to account: inout Account) -> Int64? {
         guard let limits = part.limits else { return tokens }
         let rows: [EarlierRow] = earlierRows(in: &account)
-        guard let present = chargeNow(limits, sparing: rows.map(\.terms.id), to: &account) else { return nil }
+        guard let present = chargeNow(presentLimits(of: account) ?? limits, sparing: rows.map(\.terms.id), to: &account)
+        else { return nil }
         for row in rows { count(in: row, mayPay: tokens - present.paid, &account) }
         return present.windows.isEmpty && !rows.isEmpty && rows.allSatisfy(\.hasEnded) ? 0 : tokens
+    }
+
+    /// The limits of the key's last counted call. Those of the reservation would move the key back to a plan that it
+    /// has left.
+    private func presentLimits(of account: Account) -> AccountLimits? {
+        guard !now.semantics.chargesLateCommitsNow, case .rule(let rule, _)? = part.limits, let name = account.name,
+            account.policy?.periods.contains(where: { !$0.isSliding }) == true
+        else { return nil }
+        return .rule(rule, plan: name.plan)
     }
 
     private func earlierRows(in account: inout Account) -> [EarlierRow] {
         guard !now.semantics.chargesLateCommitsNow, case .rule? = part.limits, let policy = account.policy else {
             return []
         }
-        let present: PlanID = account.tier(in: policy, requested: part.plan, at: now.time).tier.id
+        let requested: PlanID = presentLimits(of: account)?.plan ?? part.plan
+        let present: PlanID = account.tier(in: policy, requested: requested, at: now.time).tier.id
         return account.counters(under: part.limits!, at: now.clock).withWindows.compactMap { terms, period in
             let windows = PastWindows(terms, per: period, of: Customer(key: key), under: policy, at: now)
             guard part.counters.contains(terms.id), part.time <= now.time,

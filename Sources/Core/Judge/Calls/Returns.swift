@@ -144,7 +144,9 @@ package struct Returns {
         let window: Window = account.window(terms, at: now)
         let earliest: Int64 = account[counter: terms.id].startOfEnded(before: window, at: now) ?? window.counter.start
         for turn in turns where !turn.isDead && turn.id >= min(earliest, window.counter.start) {
-            guard let counted = turn.counted, account.setting.had(terms, at: Int64(clamping: turn.id)) else { continue }
+            guard let counted = turn.counted, case let time = Int64(clamping: turn.id),
+                account.setting.had(terms, at: time), !account.hasLost(turnAt: time, in: terms.id, before: now.time)
+            else { continue }
             let which: WritableKeyPath<Tally, Held> = turn.id >= window.counter.start ? \.held : \.heldBefore
             let held: Held = account[counter: terms.id][keyPath: which]
             let credits: Int64 = counted.payer == terms.period?.counter ? counted.credits : 0

@@ -110,6 +110,11 @@ package struct Account: Sendable {
         resets?.contains { ($0.counter ?? counter) == counter && time < $0.time && $0.time <= end } ?? false
     }
 
+    /// Whether the tokens of a waiting call are no longer in its window, which ends at `end`.
+    func hasLost(turnAt time: Int64, in counter: BucketID, before end: Int64) -> Bool {
+        !setting.semantics.holdsResetTurns && wasReset(counter, after: time, before: end)
+    }
+
     /// The plan that decides.
     package func tier(in policy: AccountPolicy, requested: PlanID, at time: Int64)
         -> (tier: AccountPolicy.Tier, isStored: Bool)
@@ -172,7 +177,8 @@ package struct Account: Sendable {
             holds.first { $0.counter == counter }?.tokens.byPlan(from: start, to: window.billed.end) ?? []
         for turn in bucket?.pledges.turns ?? [] where !turn.isDead {
             guard let counted = turn.counted, case let time = Int64(clamping: turn.id), time != leaving,
-                start <= time, time < window.billed.end, setting.had(counter: window.counter, at: time)
+                start <= time, time < window.billed.end, setting.had(counter: window.counter, at: time),
+                !hasLost(turnAt: time, in: counter, before: window.billed.end)
             else { continue }
             let credits: Int64 = counted.payer == window.counter ? counted.credits : 0
             all.append(PlanHold(plan: counted.plan, tokens: counted.tokens, credits: credits))

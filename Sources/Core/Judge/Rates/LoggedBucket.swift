@@ -33,15 +33,21 @@ package struct LoggedBucket: Sendable {
     package var pledges = Pledges()
     private let now: Int64
 
+    /// A bucket without pledges.
+    package init(_ cell: RateCell, at now: Int64) { self.init(cell, Pledges(), at: now, Semantics()) }
+
     /// A stored bucket, as it is at `now`.
-    package init(_ cell: RateCell, _ pledges: Pledges = Pledges(), at now: Int64) {
+    package init(_ cell: RateCell, _ pledges: Pledges, at now: Int64, _ semantics: Semantics) {
         (self.cell, self.pledges, self.now) = (cell, pledges, now)
         // A loan that has run out without a return counts as all spent.
         while let loan = self.pledges.loans.first, loan.until <= now {
             add(cell.rate.time(of: self.pledges.loans.removeFirst().tokens), at: loan.until)
         }
         if pledges.areTurnsApart {
-            for turn in pledges.turns where turn.due <= now { add(turn.time, at: turn.due) }
+            var passed: [Pledges.Turn] = pledges.turns.filter { $0.due <= now }
+            // A faster rate may have given a later call an earlier turn.
+            if !semantics.drainsTurnsAsGiven { passed.sort { $0.due < $1.due } }
+            for turn in passed { add(turn.time, at: turn.due) }
         }
         self.cell.tat = min(max(self.cell.tat, now), now + 2 * Limit.maximumTolerance)
         self.pledges.dropPassed(at: now)
