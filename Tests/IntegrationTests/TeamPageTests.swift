@@ -97,6 +97,7 @@ extension SystemTests {
 
                     // The rule has calls, so the page asks again before it deletes it.
                     try browser.click("#to-cluster")
+                    try browser.wait(for: "Show more", in: "#more-rule-changes")
                     try browser.click("#more-rule-changes")
                     try browser.click("#rule-changes li:last-child button")
                     try browser.click("#rule-submit")
