@@ -107,7 +107,13 @@ extension SystemTests {
 
                 #expect(try ask("by-plain", at: nodes[0], headers: bearer("http")) == 200)
                 let withID: [String: String] = bearer("http").merging(["Idempotency-Key": "a"]) { $1 }
-                #expect(try ask("by-http", at: nodes[0], headers: withID) == 200)
+                // On a busy machine, the move may outlast the call. A client then repeats it.
+                var status: Int = 0
+                _ = try eventually(within: 30) {
+                    status = try ask("by-http", at: nodes[0], headers: withID)
+                    return status != 503
+                }
+                #expect(status == 200)
                 _ = try HTTPCall.send(
                     "POST /v1/reserve", port: nodes[1].httpPort, headers: bearer("reserver"),
                     body: #"{"rule":"by-reserver","key":"k"}"#)

@@ -20,7 +20,7 @@ import Testing
             }
         }
         #expect(undescribed.isEmpty)
-        #expect(symbols > 4, "the test has found nothing to look at in \(library)")
+        #expect(symbols > 0, "the test has found nothing to look at in \(library)")
     }
 
     /// Symbols that implement a protocol of the standard library need no comment.

@@ -27,7 +27,7 @@ extension MillraceClient {
         public var maximumReservations = 65_536
         /// How long a client that shuts down waits for its calls, commits and undos, and to report its last usage.
         public var shutdownTimeout: Duration = .seconds(1)
-        /// Called first for each new connection to a node, to add handlers of your own. TLS needs none: see <doc:Settings>.
+        /// Called first for each new connection to a node, to add handlers of your own. For TLS, see <doc:Settings>.
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
         /// Adds TLS to a connection. It gets the name or address under which the node was found.
         package var secureConnection: (@Sendable (any Channel, _ host: String) throws -> Void)?

@@ -49,7 +49,7 @@ public final class OutgoingLimiter: Sendable {
 
     /// A call that was not made.
     public struct Refused: Error, Sendable, Equatable, CustomStringConvertible {
-        /// The limiter's decision; nil if the service has asked this limiter for a pause, or if no slot was free in time.
+        /// The limiter's decision; nil if the service has asked this limiter to pause, or if no slot was free in time.
         public var decision: MillraceClient.Decision?
         /// How long until the call can be tried again, if that is known.
         public var retryAfter: Duration?
