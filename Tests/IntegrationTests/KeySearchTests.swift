@@ -73,7 +73,9 @@ extension SystemTests {
                 }
                 let matches: [KeyMatches.Match] = try find("2001:db8::7", at: CommandDesk(cluster: cluster))
                 #expect(
-                    matches.map { "\($0.rule) \($0.key)" } == ["by-key address:2001:db8::/64", "r1000 2001:db8::/64"])
+                    matches.map { "\($0.rule) \($0.key)" } == [
+                        "by-key address:2001:db8:0:0::/64", "r1000 2001:db8:0:0::/64",
+                    ])
                 #expect(matches.allSatisfy { $0.ofVisitors == true })
             }
         }

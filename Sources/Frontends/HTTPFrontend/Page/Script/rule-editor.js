@@ -28,6 +28,7 @@ function openRuleEditor({name, rule, title, about, submit}) {
     $('rule-text').parentNode.hidden = $('rule-submit').hidden = true;
     showRuleResult(sentence(error.message) + '.');
   }
+  $('rule-text').setSelectionRange(0, 0);
   $('rule-editor').showModal();
   // A second press of the key that has opened the dialog must not confirm it.
   (rule ? $('rule-text') : $('rule-cancel')).focus();

@@ -44,6 +44,8 @@ function showTimeline() {
   // Every node tells its part of a failover. Those entries share a line.
   const groups = [];
   for (const entry of traffic?.timeline ?? []) {
+    // These are about the rules of all teams. A team's own are under "Changes of rules".
+    if (entry.kind === 'rules' && teamPrefixes()) continue;
     const group = ['connection', 'takeover'].includes(entry.kind)
       && groups.findLast(([first]) => first.kind === entry.kind && entry.atMs - first.atMs < 3000);
     if (group) group.push(entry); else groups.push([entry]);
