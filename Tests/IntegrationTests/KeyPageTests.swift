@@ -23,7 +23,7 @@ extension SystemTests {
                 try desk.spend(8_500, of: "acme")
                 try desk.spend(5, of: "acme", in: "exports")
                 try desk.open("") { browser in
-                    try browser.wait(for: "counted by the log\n2 plans\n\t", in: "#rules")
+                    try browser.wait(for: "counted by the log\n2 plans\nChange\n\t", in: "#rules")
                     try browser.click("#rules summary")
                     try browser.wait(for: "pro: quota 10,000 per month", in: "#rules")
                     try browser.type("acm\n", into: "#follow-key")
