@@ -80,6 +80,18 @@ extension SystemTests {
             }
         }
 
+        @Test("A busy key stays under its rule's name when the rule changes")
+        func changedRule() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                for quota in [1_000, 2_000] {
+                    try cluster.apply(#"{"rules":[{"name":"api","rate":"5/s","quota":"\#(quota)/day"}]}"#)
+                    try CommandDesk(cluster: cluster).spend(1, of: "ann")
+                    let keys = try cluster.nodes[0].get("/v1/keys").json["keys"] as? [[String: Any]]
+                    #expect(keys?.map { $0["rule"] as? String } == ["api"])
+                }
+            }
+        }
+
         @Test("Each node shows who holds a key's slots, and how many wait")
         func slots() throws {
             try ClusterHarness.run(nodes: 3) { cluster in

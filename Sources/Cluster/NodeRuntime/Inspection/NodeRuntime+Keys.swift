@@ -65,9 +65,13 @@ extension NodeRuntime {
         guard let directory else { return [] }
         return busiestKeys(count, refused: refused, now: now, where: matches).map { hot in
             let (tokens, limit, holders) = nearestLimit(of: hot.bucket, key: hot.key, known: hot.tokens, now: now)
+            // An account keeps its identity, and so its entry, when its rule changes.
+            let rule: String? =
+                directory.ruleName(of: hot.bucket)
+                ?? (hot.bucket.asksAccount ? directory.rule(of: hot.bucket)?.name : nil)
             let key = HotKey(
                 key: KeyText.text(of: hot.key),
-                rule: directory.ruleName(of: hot.bucket) ?? RuleDirectory.earlierVersionName,
+                rule: rule ?? RuleDirectory.earlierVersionName,
                 tokens: tokens, limit: limit, holders: holders,
                 perSecond: (admitted: hot.admittedPerSecond, refused: hot.refusedPerSecond))
             return located(key, in: hot.bucket.range)
