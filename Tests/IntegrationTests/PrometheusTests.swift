@@ -106,7 +106,7 @@ extension SystemTests {
                     "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
                     "MillraceMixedVersions", "MillraceClusterClockAhead", "MillraceClusterClockOff",
                     "MillraceNoRoomForIds", "MillraceJournalBehind", "MillraceJournalFull", "MillraceReplicasDiffer",
-                    "MillraceOverloaded",
+                    "MillraceOverloaded", "MillraceTokenFileNotInForce",
                 ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {

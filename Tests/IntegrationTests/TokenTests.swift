@@ -48,12 +48,13 @@ extension SystemTests {
                 #expect(
                     eventually(within: 20) { node.logText.contains("line 2: after the name") }, "\(node.logTail)")
                 #expect(try client.ask("MR.ACQUIRE", "api-a", "k").integers?.first == 0)
+                #expect(try node.metric("millrace_token_file_ok") == 0)
                 _ = try folder.write("tokens", reader.line)
                 let isOut = try eventually(within: 20) {
                     try client.ask("MR.ACQUIRE", "api-a", "k").errorText?.hasPrefix("NOAUTH") == true
                 }
                 #expect(isOut, "\(node.logTail)")
-                #expect(try node.get("/v1/rules").status == 200)
+                #expect(try node.get("/v1/rules").status == 200 && node.metric("millrace_token_file_ok") == 1)
                 #expect(cluster.fallen.isEmpty)
             }
         }

@@ -305,6 +305,17 @@ tests:
               runbook: runbook.md#millracerulesfilenotinforce
   - interval: 15s
     input_series:
+      - {series: 'millrace_token_file_ok{instance="a"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MillraceTokenFileNotInForce
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "the token file of a is invalid, so its old tokens still work"
+              runbook: runbook.md#millracetokenfilenotinforce
+  - interval: 15s
+    input_series:
       - {series: 'millrace_build_info{instance="a", version="0.2.0"}', values: '1x260'}
       - {series: 'millrace_build_info{instance="b", version="0.3.0"}', values: '1x260'}
     alert_rule_test:
@@ -340,6 +351,7 @@ tests:
       - {series: 'millrace_disk_size_bytes{instance="a"}', values: '2147483648x260'}
       - {series: 'millrace_certificate_expiry_timestamp_seconds{instance="a"}', values: '2592000x260'}
       - {series: 'millrace_rules_file_ok{instance="a"}', values: '1x260'}
+      - {series: 'millrace_token_file_ok{instance="a"}', values: '1x260'}
       - {series: 'millrace_build_info{instance="a", version="0.2.0"}', values: '1x260'}
       - {series: 'millrace_build_info{instance="b", version="0.2.0"}', values: '1x260'}
     alert_rule_test:
@@ -361,4 +373,5 @@ tests:
       - {eval_time: 62m, alertname: MillraceDiskNearlyFull, exp_alerts: []}
       - {eval_time: 62m, alertname: MillraceCertificateExpiresSoon, exp_alerts: []}
       - {eval_time: 62m, alertname: MillraceRulesFileNotInForce, exp_alerts: []}
+      - {eval_time: 62m, alertname: MillraceTokenFileNotInForce, exp_alerts: []}
       - {eval_time: 62m, alertname: MillraceMixedVersions, exp_alerts: []}

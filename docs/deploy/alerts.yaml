@@ -97,6 +97,13 @@ groups:
         annotations:
           summary: "the rules files of {{ $labels.instance }} are invalid or not in force"
           runbook: runbook.md#millracerulesfilenotinforce
+      - alert: MillraceTokenFileNotInForce
+        expr: millrace_token_file_ok == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the token file of {{ $labels.instance }} is invalid, so its old tokens still work"
+          runbook: runbook.md#millracetokenfilenotinforce
       - alert: MillraceMixedVersions
         expr: count(count by (version) (millrace_build_info)) > 1
         for: 60m

@@ -42,6 +42,6 @@ public struct PortAccess: Sendable {
 
     /// Whether a token that was accepted earlier is still valid, with the same scopes.
     public func isValid(_ token: AccessToken) -> Bool {
-        token == shared || tokens?.current.tokens.contains(token) == true
+        token == shared || tokens?.current.contains(token) == true
     }
 }

@@ -7,11 +7,13 @@ import MillraceLimiterCore
 /// Two tokens may have the same name. So a token can be replaced while both are valid.
 public struct TokenList: Equatable, Sendable {
     public private(set) var tokens: [AccessToken] = []
+    /// The same tokens by the beginnings of their hashes.
+    private var byHash: [UInt64: [AccessToken]] = [:]
 
     /// The maximum length of a file, in bytes.
-    public static let maximumBytes = 256 << 10
-    /// The maximum number of tokens in a file. Each request over HTTP is compared with all of them.
-    public static let maximumTokens = 256
+    public static let maximumBytes = 2 << 20
+    /// The maximum number of tokens in a file: two for each of the most rules that a cluster can have.
+    public static let maximumTokens = 8_192
     /// The maximum number of scopes of one token.
     static let maximumScopes = 64
 
@@ -36,7 +38,10 @@ public struct TokenList: Equatable, Sendable {
                 throw InvalidTokenFile(error.reason, line: i + 1)
             }
         }
+        byHash = Dictionary(grouping: tokens) { TokenList.beginning(of: $0.hash) }
     }
+
+    private static func beginning(of hash: [UInt8]) -> UInt64 { hash.prefix(8).reduce(0) { $0 << 8 | UInt64($1) } }
 
     /// Parses one line. Errors never quote it, because it may contain the secret by mistake.
     private static func token(_ words: [Substring]) throws(InvalidTokenFile) -> AccessToken {
@@ -71,12 +76,12 @@ public struct TokenList: Equatable, Sendable {
 
     /// The token with this hash, and with this name if one is given.
     ///
-    /// It always compares all tokens, so its timing does not reveal a near match.
+    /// Its timing depends only on hashes, and a near match of a hash says nothing about the secret.
     func token(hash: [UInt8], name: String?) -> AccessToken? {
-        var found: AccessToken?
-        for token in tokens where token.hash.isSameSecret(as: hash) && (name == nil || name == token.name) {
-            found = token
+        byHash[TokenList.beginning(of: hash)]?.last {
+            $0.hash.isSameSecret(as: hash) && (name == nil || name == $0.name)
         }
-        return found
     }
+
+    func contains(_ token: AccessToken) -> Bool { byHash[TokenList.beginning(of: token.hash)]?.contains(token) == true }
 }

@@ -87,6 +87,16 @@ import Testing
         #expect(!"\(error)".contains("SE"))
     }
 
+    @Test("Each of a thousand teams is found by its own secret")
+    func manyTeams() throws {
+        let teams = (0..<1_000).map {
+            AccessToken(name: "t\($0)", secret: "s\($0)", scopes: [.decide(prefix: "t\($0)-")])
+        }
+        let access = PortAccess(tokens: ValidTokens(try TokenList(teams.map(TokenList.line).joined(separator: "\n"))))
+        #expect(teams.indices.allSatisfy { access.token("s\($0)".utf8) == teams[$0] && access.isValid(teams[$0]) })
+        #expect(access.token("s1000".utf8) == nil && access.token("s1".utf8, name: "t2") == nil)
+    }
+
     @Test("Files, tokens and scopes at their limits and past them")
     func limits() throws {
         let line = "a \(Self.hash) read\n"

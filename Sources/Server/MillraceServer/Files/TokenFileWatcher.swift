@@ -28,6 +28,7 @@ struct TokenFileWatcher: FileWatcher {
 
     private func apply(_ text: Data?) {
         guard let text else {
+            file.tokens.markOutdated()
             return logger.error(
                 "cannot read the token file: the old tokens stay valid", metadata: ["file": "\(file.path)"])
         }
@@ -38,6 +39,7 @@ struct TokenFileWatcher: FileWatcher {
                 "the tokens have changed", metadata: ["file": "\(file.path)", "tokens": "\(list.tokens.count)"])
             onChange()
         } catch {
+            file.tokens.markOutdated()
             logger.error(
                 "the token file is not valid: the old tokens stay valid",
                 metadata: ["file": "\(file.path)", "why": "\(error)"])

@@ -1,4 +1,5 @@
 import Foundation
+import MillraceAccessTokens
 import MillraceBasics
 import MillraceClusterState
 import MillraceConnections
@@ -71,6 +72,9 @@ extension Node {
         }
         if let isInForce: Bool = rulesFileIsInForce.withLock({ $0 }) {
             metrics.gauge("millrace_rules_file_ok", "1 if the rules file is valid and in force.", isInForce ? 1 : 0)
+        }
+        if let isOutdated: Bool = files.tokens?.tokens.areOutdated {
+            metrics.gauge("millrace_token_file_ok", "1 if the token file is valid and in force.", isOutdated ? 0 : 1)
         }
     }
 }
