@@ -19,7 +19,13 @@ package final class RejectedCalls: Sendable {
     /// What is known of one rejected call.
     package struct Call: Equatable, Sendable {
         /// The error that the caller got, in printable ASCII.
-        package let error: String
+        package var error: String {
+            // It may quote what the caller has sent.
+            let bytes: [UInt8] = wholeError.utf8.prefix(Call.maximumErrorBytes)
+                .map { (0x20...0x7E).contains($0) ? $0 : UInt8(ascii: "?") }
+            return String(decoding: bytes, as: UTF8.self)
+        }
+        private let wholeError: String
         /// The name of its access token; nil if it has no valid one.
         package let token: String?
         package let address: String?
@@ -27,10 +33,9 @@ package final class RejectedCalls: Sendable {
         private static let maximumErrorBytes: Int = 300
 
         package init(error: String, token: String?, address: String?) {
-            // It may quote what the caller has sent.
-            let bytes: [UInt8] = error.utf8.prefix(Call.maximumErrorBytes)
-                .map { (0x20...0x7E).contains($0) ? $0 : UInt8(ascii: "?") }
-            (self.error, self.token, self.address) = (String(decoding: bytes, as: UTF8.self), token, address)
+            wholeError = error
+            self.token = token
+            self.address = address
         }
     }
 
@@ -39,13 +44,15 @@ package final class RejectedCalls: Sendable {
         package let reason: Reason
         package let port: Port
         package let call: Call
-        /// The calls with this reason at this port since the last report, including this one.
+        /// The calls with this reason, port and token since the last report, including this one.
         package let count: UInt64
     }
 
     private struct Kind: Hashable {
         let reason: Reason
         let port: Port
+        /// One team's flood must not hide another's mistake. Only valid tokens have names, so there are few.
+        let token: String?
     }
 
     private struct Tally {
@@ -58,7 +65,7 @@ package final class RejectedCalls: Sendable {
     private let now: @Sendable () -> NIODeadline
     private let report: @Sendable (Report) -> Void
 
-    /// The least time between two reports with the same reason and port.
+    /// The least time between two reports with the same reason, port and token.
     package static let pause: TimeAmount = .seconds(10)
 
     /// `report` is called on the thread of the rejected call.
@@ -73,9 +80,9 @@ package final class RejectedCalls: Sendable {
         tallies.withLock { $0.reduce(0) { $1.key.reason == reason ? $0 + $1.value.total : $0 } }
     }
 
-    /// Counts a call. `call` is evaluated only if it is reported.
-    package func add(_ reason: Reason, at port: Port, _ call: @autoclosure () -> Call) {
-        let (kind, time): (Kind, NIODeadline) = (Kind(reason: reason, port: port), now())
+    package func add(_ reason: Reason, at port: Port, _ call: Call) {
+        let kind = Kind(reason: reason, port: port, token: call.token)
+        let time: NIODeadline = now()
         let count: UInt64? = tallies.withLock { tallies in
             var tally: Tally = tallies[kind] ?? Tally()
             defer { tallies[kind] = tally }
@@ -85,6 +92,6 @@ package final class RejectedCalls: Sendable {
             (tally.reported, tally.quietUntil) = (tally.total, time + RejectedCalls.pause)
             return unreported
         }
-        if let count { report(Report(reason: reason, port: port, call: call(), count: count)) }
+        if let count { report(Report(reason: reason, port: port, call: call, count: count)) }
     }
 }

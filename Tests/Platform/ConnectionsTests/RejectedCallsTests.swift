@@ -25,6 +25,17 @@ import Testing
         #expect(RejectedCalls.Reason.allCases.map(calls.count) == [1_003, 1, 0])
     }
 
+    @Test func oneTeamsFloodHidesNoOthersMistake() {
+        let reported = Mutex<[String?]>([])
+        let calls = RejectedCalls(now: { .uptimeNanoseconds(1) }) { report in
+            reported.withLock { $0.append(report.call.token) }
+        }
+        for team in ["search", "search", "payments", "search"] {
+            calls.add(.unknownRule, at: .http, .init(error: "", token: team, address: nil))
+        }
+        #expect(reported.withLock { $0 } == ["search", "payments"] && calls.count(of: .unknownRule) == 4)
+    }
+
     @Test func aCallersTextCannotForgeALineOrFillTheLog() {
         #expect(RejectedCalls.Call(error: "a\n\u{1b}ü", token: nil, address: nil).error == "a????")
         #expect(
