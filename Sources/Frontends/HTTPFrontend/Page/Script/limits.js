@@ -75,9 +75,11 @@ function refusalOf(rule, key, status) {
   if (!status || !rule || rule.shadow) return undefined;
   const spent = quotasOf(status).find(isUsedUp), perSecond = refusalsOf(rule.name, key);
   const isNearRate = status.limits.find(limit => limit.remaining === status.remaining)?.kind === 'rate';
+  const isBan = rule.keepWindows === 0 || rule.plans?.[status.plan]?.addresses !== undefined;
   const reasons = [
     status.blockedUntil && ['blocked', 'it is blocked'],
     spent && (spent.overageLimit ? ['overage used up', 'its overage is used up']
+      : spent.tokens === 0 && isBan ? ['banned', 'its quota is 0, which is a ban']
       : spent.tokens === 0 ? ['no credits', 'it has no credits']
       : ['quota used up', `the quota per ${period(spent.per)} is used up`]),
     status.slots?.held >= status.slots?.limit && ['no slots', 'all its slots are taken'],
