@@ -40,6 +40,14 @@ extension SystemTests {
                 #expect(try apply(file, "--prefix", "", "--prune").code == 1)
                 #expect(try apply(file, "--prefix", "search-s", "--prune").text.contains("'search-api' does not begin"))
                 #expect(try apply(file, "--prefix", "s", "--prune").text.contains("'rules:s'"))
+                let folder = try TemporaryFolder()
+                _ = try [folder.write("api.json", file), folder.write("slots.yaml", "")]
+                let emptied = try teams.command("rules", "apply", "--prefix", "search-", "--prune", folder.path)
+                #expect(emptied.code == 78 && emptied.errors.contains("slots.yaml is empty"), "\(emptied)")
+                let mistyped = try teams.command("rules", "rollback", "\(version)", "--prefix", "search-x")
+                #expect(mistyped.code == 1 && mistyped.errors.contains("no rule begins with"), "\(mistyped)")
+                let whole = try teams.command("rules", "rollback", "\(version)")
+                #expect(whole.errors.contains("its prefix") && !whole.errors.contains("token new"), "\(whole)")
                 #expect(try names() == all)
 
                 let pruned = try apply(file, "--prefix", "search-", "--prune")

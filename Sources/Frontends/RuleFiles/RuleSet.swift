@@ -9,6 +9,8 @@ public struct RuleSet: Equatable, Sendable {
     public internal(set) var parts: [RuleFile.Contents] = []
     /// What is allowed but probably not meant, such as a field without effect.
     public internal(set) var warnings: [RuleFileError.Problem] = []
+    /// The files of a folder that have nothing in them. A failed step of a deployment may have left them so.
+    package internal(set) var emptyFiles: [String] = []
     /// The texts that the parts come from, without the manifests around them, which may have secrets.
     var sources: [TextFile] = []
 

@@ -81,13 +81,16 @@ struct Caller: Sendable {
     private static func refusal(of token: AccessToken, needed: Scope) -> Problem {
         let scope: Scope = needed.nameable
         let scopes = token.scopes.map(\.description).joined(separator: " ")
+        // A team that has mistyped a name must not be told to ask for the rights to all rules.
+        let remedy: String =
+            token.reach(of: needed).isEmpty
+            ? "make another token with 'millrace token new NAME --scope \(scope)', and add its line to the file that "
+                + "the nodes' setting --tokens names"
+            : "stay within the token's prefixes: check the names of the rules, and give a rollback its prefix"
         return Problem(
             status: .forbidden, name: "missing-scope", title: "The token does not allow this",
             detail: "this needs the scope '\(scope)', and the token '\(token.name)' has only '\(scopes)'",
-            remedy:
-                "make another token with 'millrace token new NAME --scope \(scope)', and add its line to the file that "
-                + "the nodes' setting --tokens names",
-            members: [("scope", "\"\(scope)\"")],
+            remedy: remedy, members: [("scope", "\"\(scope)\"")],
             headers: [
                 HTTPField(
                     name: .wwwAuthenticate,

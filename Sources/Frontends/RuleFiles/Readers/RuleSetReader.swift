@@ -104,7 +104,8 @@ struct RuleSetReader {
 
     private mutating func add(_ roots: [Document], of file: TextFile, isJSON: Bool) {
         let hasManifests: Bool = roots.contains(where: \.isManifest)
-        if !hasManifests, !roots.isEmpty { set.sources.append(file) }
+        if roots.isEmpty { return set.emptyFiles.append(file.name) }
+        if !hasManifests { set.sources.append(file) }
         var lines: [ArraySlice<UInt8>]?
         for root in roots {
             guard root.isManifest else {

@@ -52,6 +52,12 @@ extension RulesCommand {
             try await withExitCodes {
                 let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: files + paths) }
                 if let prefix { try check(set, isWithin: prefix) }
+                if prune, let empty = set.emptyFiles.first {
+                    throw StartFailure(
+                        .configuration,
+                        "\(empty.visible) is empty, so --prune would delete the rules that it has had: "
+                            + "remove the file, or write 'rules: []' into it")
+                }
                 if dryRun { return try await preview(set) }
                 let warnings: [String] = await warningsAboutHomes(of: set)
                 let answer: Data = try await send(set, "PUT", force.path(pruning("/v1/rules")))

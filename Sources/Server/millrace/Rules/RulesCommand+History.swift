@@ -64,10 +64,15 @@ extension RulesCommand {
                 let query = "?version=\(version)" + (prefix.map { "&prefix=\($0)" } ?? "")
                 let before: [String]? = await ruleNames()
                 _ = try await patientClient(for: target).get("PUT", force.path("/v1/rollback\(query)"))
+                let after: [String]? = await ruleNames()
+                if let prefix, let before, let after, !(before + after).contains(where: { $0.hasPrefix(prefix) }) {
+                    throw StartFailure(
+                        .failed, "no rule begins with '\(prefix)', now or at version \(version): check the prefix")
+                }
                 let which = prefix.map { "the rules '\($0)…'" } ?? "all rules"
                 print("\(which) are what they were at version \(version)")
-                guard let before, let after = await ruleNames().map(Set.init),
-                    case let deleted = before.filter({ !after.contains($0) }), !deleted.isEmpty
+                guard let before, let kept = after.map(Set.init),
+                    case let deleted = before.filter({ !kept.contains($0) }), !deleted.isEmpty
                 else { return }
                 warn("this has deleted \(list(deleted)): to undo it, roll back to the last version that had them")
             }
