@@ -104,7 +104,11 @@ struct Spending {
         // An id that was forgotten may have served an earlier call.
         let last: Double? = entries.last { $0.id == id }?.time
         let own: Int = entries.filter { $0.id == id && $0.time == last }.total(\.admitted)
-        entries.removeAll { $0.id == id && $0.time == last }
+        // Its quota stays known: the tokens that come back are later overage, so that quota has still paid.
+        for i in entries.indices where entries[i].id == id && entries[i].time == last {
+            (entries[i].id, entries[i].ticket) = (nil, nil)
+            (entries[i].tokens, entries[i].unrefunded, entries[i].counted, entries[i].admitted) = (0, 0, 0, 0)
+        }
         refund(max(0, cost - own), by: time)
     }
 
@@ -189,9 +193,13 @@ struct Spending {
             let judged: [Entry] = all.filter { $0.time >= start && $0.limits[counter] != nil }
             guard let limit = judged.map({ $0.limits[counter]! }).max() else { continue }
             // What an earlier plan's quota has not paid for takes nothing of this one.
-            let earlier: Int = all.filter { $0.time < start }.reduce(0) { sum, entry in
-                let most: Int = counter.slides ? .max : entry.limits[counter] == nil ? 0 : entry.least[counter]!
-                return max(sum, min(sum + min(entry.tokens, entry.counted), most))
+            // A higher quota may have paid for earlier overage first, and a lower one takes that back.
+            var earlier: Int = 0
+            var used: Int = 0
+            for entry in all where entry.time < start && (counter.slides || entry.limits[counter] != nil) {
+                let tokens: Int = min(entry.tokens, entry.counted)
+                earlier += counter.slides ? tokens : max(0, min(tokens, entry.least[counter]! - used))
+                used += tokens
             }
             let overage: Int = judged.map(\.overage).max()!
             let (admitted, allowed): (Int, Int) = (

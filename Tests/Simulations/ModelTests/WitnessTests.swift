@@ -40,6 +40,18 @@ final class WitnessTests {
         }
     }
 
+    @Test func anUndoFreesLaterOverageSoItsOwnQuotaHasStillPaid() {
+        see(.put(Model.Rule("r", quotas: monthly(20))))
+        look(used: 0)
+        see(.once(id: "a", .acquire([permit(20)]), attempt: "first"))
+        var lowered = Model.Rule("r", quotas: monthly(5))
+        lowered.overage = 25
+        see(.put(lowered))
+        take(20)
+        see(.undo(id: "a", .acquire([permit(20)]), attempt: "first")) { $0.undo = .undone }
+        #expect(take(25) == nil && take(1) != nil)
+    }
+
     @Test func aRowsOverageIsWhatItsQuotaAndCreditsLeaveUnpaid() {
         see(.put(Model.Rule("r", quotas: monthly(10))))
         see(.charge(permit(25)))
