@@ -10,6 +10,13 @@ import { root } from "../support/package.mjs";
 
 const releases = join(root, "Tests/Client/JavaScript/releases");
 
+/** A release's declarations after the changelog's steps. There is one: a past refusal can be for lack of slots. */
+function upgraded(declarations) {
+  const causes = 'refusedBy: "rate" | "quota" | "block" | "room"';
+  assert.equal(declarations.split(`${causes};`).length, 2);
+  return declarations.replace(`${causes};`, `${causes} | "slots";`);
+}
+
 /** A program that compiles only while each name, member and option of a release exists, and has a type that fits. */
 function comparisonWith(declarations) {
   const types = Array.from(
@@ -30,7 +37,9 @@ for (const release of readdirSync(releases)) {
     cpSync(join(releases, release), cwd, { recursive: true });
     mkdirSync(join(cwd, "node_modules"));
     symlinkSync(join(root, "Sources/Client/JavaScript"), join(cwd, "node_modules/millrace-client"));
-    writeFileSync(join(cwd, "comparison.mts"), comparisonWith(readFileSync(join(cwd, "declarations.d.mts"), "utf8")));
+    const declarations = upgraded(readFileSync(join(cwd, "declarations.d.mts"), "utf8"));
+    writeFileSync(join(cwd, "declarations.d.mts"), declarations);
+    writeFileSync(join(cwd, "comparison.mts"), comparisonWith(declarations));
     const flags = "--skipDefaultLibCheck --strict --module nodenext --target es2022 --lib es2022,dom";
     await run("tsc", [...flags.split(" "), "comparison.mts", "program.mts"], { cwd });
 

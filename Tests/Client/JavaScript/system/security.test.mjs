@@ -20,7 +20,7 @@ test("a token allows what its scope allows", async () => {
   const client = clientWith(cluster.tokens.decide);
   await client.withReservation("api", "zoë", 10, (reservation) => reservation.commit(4));
   assert.match((await client.acquire("api", "ann")).headers.RateLimit, /^"api";r=/);
-  await assert.rejects(client.reset("api", "zoë"), { name: "InvalidCall", message: /keys:/ });
+  await assert.rejects(client.reset("api", "zoë"), { name: "InvalidCall", message: /reset:api/ });
   const [row] = await all(clientWith(cluster.tokens.admin).usage("api", { prefix: "z" }));
   assert.deepEqual([row.key, row.used], ["zoë", 4]);
 });
