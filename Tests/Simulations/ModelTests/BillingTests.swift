@@ -95,7 +95,7 @@ struct BillingTests {
         // 24 February 2027, 15:00 UTC.
         #expect(
             run.look()?.quotas == [
-                .init(limit: 500, used: 499, previousUsed: 0, end: 1_803_481_200, reserved: 0, overage: 0, exempt: 0)
+                .init(limit: 500, used: 499, previousUsed: 0, end: 1_803_481_200, reserved: 0, exempt: 0)
             ])
         #expect(run.take(1).status == .ok)
     }

@@ -23,12 +23,12 @@ struct CalendarTests {
         let newYear = 1_798_761_600.0
         #expect(
             run.change(.plan("pro")).state?.quotas == [
-                .init(limit: 105, used: 3, previousUsed: 0, end: newYear, reserved: 0, overage: 0, exempt: 0)
+                .init(limit: 105, used: 3, previousUsed: 0, end: newYear, reserved: 0, exempt: 0)
             ])
         run.perform(.wait(seconds: 4 * day))
         #expect(
             run.look()?.quotas == [
-                .init(limit: 3, used: 0, previousUsed: 3, end: newYear + 19 * day, reserved: 0, overage: 0, exempt: 0)
+                .init(limit: 3, used: 0, previousUsed: 3, end: newYear + 19 * day, reserved: 0, exempt: 0)
             ],
             "19/31 of 5")
         #expect(run.take(4).status == .refused, "the next window has enough")

@@ -103,7 +103,7 @@ struct WrongClockTests {
         run.visitTomorrow()
         #expect(
             run.look()?.quotas == [
-                Model.State.Quota(limit: 100, used: 101, previousUsed: 0, end: end, reserved: 0, overage: 0, exempt: 0)
+                Model.State.Quota(limit: 100, used: 101, previousUsed: 0, end: end, reserved: 0, exempt: 0)
             ])
         #expect(run.take(1).status == .refused)
     }
