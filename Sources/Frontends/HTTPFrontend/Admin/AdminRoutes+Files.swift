@@ -34,9 +34,7 @@ extension AdminRoutes {
     /// What is in force with a prefix, and is not in the set.
     func leftovers(of set: RuleSet, prefix: String?) async throws(Problem) -> Leftovers? {
         guard let prefix else { return nil }
-        guard await control.catchUp() else {
-            throw .unavailable("this node may have missed changes", remedy: "try again, or at another node")
-        }
+        try await control.needToCatchUp()
         return await Leftovers(
             of: set, prefix: prefix, rules: control.rules().map(\.rule.name), domains: control.domains())
     }

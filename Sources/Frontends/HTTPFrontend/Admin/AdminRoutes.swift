@@ -104,10 +104,8 @@ struct AdminRoutes: Sendable {
     }
 
     private func find(_ name: String, for caller: Caller) async throws(Problem) -> VersionedRule {
-        let rules = await control.rules()
-        if let rule = rules.first(where: { $0.rule.name == name }) { return rule }
-        let known: [String] = rules.map(\.rule.name).filter(caller.knownRules.includes(_:))
-        throw .unknownRule(name, near: NearestName.near(name, among: known, limit: 5))
+        if let rule = await control.rules().first(where: { $0.rule.name == name }) { return rule }
+        throw await control.unknownRule(name, for: caller)
     }
 
     func putRule(_ name: String, _ body: ByteBuffer, by caller: Caller, force: Bool) async throws(Problem) -> Response {

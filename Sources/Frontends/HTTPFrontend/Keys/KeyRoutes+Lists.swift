@@ -50,9 +50,7 @@ extension KeyRoutes {
     /// Answers `GET /v1/rules/{rule}/plans`.
     func plans(ofRule name: String, for caller: Caller) async throws(Problem) -> Response {
         try caller.needToListKeys(ofRule: name)
-        guard await control.catchUp() else {
-            throw .unavailable("this node may have missed changes", remedy: "try again, or at another node")
-        }
+        try await control.needToCatchUp()
         let rule: Rule = try await control.rule(named: name, for: caller)
         var list = PlanList(plans: [])
         list.usageBy = rule.bookkeeping.usageBy?.name

@@ -247,6 +247,13 @@ extension KeyAnswer {
 }
 
 extension NodeControl {
+    /// Throws unless this node knows all changes so far.
+    func needToCatchUp() async throws(Problem) {
+        guard await catchUp() else {
+            throw .unavailable("this node may have missed changes", remedy: "try again, or at another node")
+        }
+    }
+
     /// Throws if this node knows no such rule.
     func rule(named name: String, for caller: Caller) async throws(Problem) -> Rule {
         guard let found = await rules().first(where: { $0.rule.name == name }) else {
@@ -255,7 +262,7 @@ extension NodeControl {
         return found.rule
     }
 
-    fileprivate func unknownRule(_ name: String, for caller: Caller) async -> Problem {
+    func unknownRule(_ name: String, for caller: Caller) async -> Problem {
         let known: [String] = await rules().map(\.rule.name).filter(caller.knownRules.includes(_:))
         return .unknownRule(name, near: NearestName.near(name, among: known, limit: 5))
     }

@@ -33,9 +33,7 @@ struct KeySearch: Sendable {
                 "the request must name one key", remedy: "add a header field such as 'Millrace-Key: ann'")
         }
         try KeyRoutes.check(key: target.key)
-        guard await routes.control.catchUp() else {
-            throw Problem.unavailable("this node may have missed changes", remedy: "try again, or at another node")
-        }
+        try await routes.control.needToCatchUp()
         let candidates: [Candidate] = await candidates(for: target.key, seenBy: caller)
         let findings: KeyFindings = await routes.control.traces(of: candidates.map { ($0.rule.name, $0.key) })
         let known: [Candidate] = await known(among: candidates, by: findings.traces)
