@@ -28,6 +28,16 @@ struct Spending {
         /// The smallest of those quotas, and the most overage, if its plan is not certain.
         var least: [Model.Period.Counter: Int]
         var overage: Int
+
+        /// Its quotas stay known: the tokens that come back are later overage, so those quotas have still paid.
+        mutating func undo() {
+            ticket = nil
+            id = nil
+            tokens = 0
+            unrefunded = 0
+            counted = 0
+            admitted = 0
+        }
     }
 
     /// A look at a key with one quota, after which nothing but calls under that quota has happened.
@@ -104,11 +114,7 @@ struct Spending {
         // An id that was forgotten may have served an earlier call.
         let last: Double? = entries.last { $0.id == id }?.time
         let own: Int = entries.filter { $0.id == id && $0.time == last }.total(\.admitted)
-        // Its quota stays known: the tokens that come back are later overage, so that quota has still paid.
-        for i in entries.indices where entries[i].id == id && entries[i].time == last {
-            (entries[i].id, entries[i].ticket) = (nil, nil)
-            (entries[i].tokens, entries[i].unrefunded, entries[i].counted, entries[i].admitted) = (0, 0, 0, 0)
-        }
+        for i in entries.indices where entries[i].id == id && entries[i].time == last { entries[i].undo() }
         refund(max(0, cost - own), by: time)
     }
 
