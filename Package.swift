@@ -149,6 +149,7 @@ let sources: [Target] = [
     library("Sources/Frontends/AccessTokens", "MillraceLimiterCore", crypto),
     library("Sources/Frontends/AdminAPI"),
     library("Sources/Frontends/RuleFiles", "MillraceDescriptors", yams),
+    library("Sources/Frontends/FaultFiles", "MillraceRuleFiles"),
     library("Sources/Frontends/GRPCMessages", protobuf, exclude: ["Protos"]),
     library("Sources/Frontends/EnvoyRateLimit", "MillraceDescriptors", "MillraceConnections", "MillraceGRPCMessages"),
     library("Sources/Frontends/Gubernator", "MillraceSystemTime"),
@@ -174,8 +175,8 @@ let sources: [Target] = [
     library("Sources/Server/CommandLineSupport", "MillraceServer", argumentParser),
     library("Sources/Server/TerminalOutput"),
     program(
-        "Sources/Server/millrace", "MillraceCommandLineSupport", "MillraceTerminalOutput", nioHTTP1, nioSSL, unixSignals
-    ),
+        "Sources/Server/millrace", "MillraceCommandLineSupport", "MillraceFaultFiles", "MillraceTerminalOutput",
+        nioHTTP1, nioSSL, unixSignals),
 ]
 
 let simulations: [Target] = [
@@ -189,7 +190,7 @@ let simulations: [Target] = [
     library("Simulations/Tools/ModelRuns", "MillraceLimiterModel", "MillraceRuleFiles", "MillraceSimulator"),
     library("Simulations/Tools/RunReports", "MillraceSimulator"),
     library("Simulations/Tools/TrafficReplay", "MillraceRuleFiles", "MillraceRunReports", "MillraceTerminalOutput"),
-    library("Simulations/Tools/WorkloadFiles", "MillraceRuleFiles"),
+    library("Simulations/Tools/WorkloadFiles", "MillraceFaultFiles", "MillraceSimulator"),
     program(
         "Simulations/Tools/simulate", "MillraceElections", "MillraceModelRuns", "MillraceMutants", "MillraceStrategies",
         "MillraceTrafficReplay", "MillraceWorkloadFiles", argumentParser),

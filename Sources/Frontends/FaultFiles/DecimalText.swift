@@ -1,0 +1,38 @@
+/// A decimal number and its unit, such as `-1.5s` or `20 %`.
+struct DecimalText {
+    /// All digits as one number, with the sign.
+    private let digits: Int128
+    /// The power of ten by which `digits` is too large.
+    private let scale: Int128
+    let unit: String
+
+    /// Nil if the text does not begin with a number of at most 19 digits.
+    init?(_ text: String) {
+        guard text.utf8.count < 64, let match = text.wholeMatch(of: #/([-+]?)([0-9]*)(?:\.([0-9]+))? *([^0-9]*)/#)
+        else {
+            return nil
+        }
+        let fraction: Substring = match.3 ?? ""
+        guard match.2.count + fraction.count <= 19, let digits = Int128(match.1 + match.2 + fraction) else {
+            return nil
+        }
+        self.digits = digits
+        scale = fraction.reduce(1) { power, _ in power * 10 }
+        unit = String(match.4)
+    }
+
+    /// The product; nil if it has a fraction, or is too large.
+    func times(_ factor: Int64) -> Int64? {
+        let product: Int128 = digits * Int128(factor)
+        return product.isMultiple(of: scale) ? Int64(exactly: product / scale) : nil
+    }
+
+    /// `value` divided by 10 to the power of `places`, without zeros at the end.
+    static func text(_ value: Int64, places: Int) -> String {
+        let digits = String(value.magnitude)
+        let padded: String = String(repeating: "0", count: max(0, places + 1 - digits.count)) + digits
+        var fraction: Substring = padded.suffix(places)
+        while fraction.last == "0" { fraction.removeLast() }
+        return (value < 0 ? "-" : "") + padded.dropLast(places) + (fraction.isEmpty ? "" : ".\(fraction)")
+    }
+}
