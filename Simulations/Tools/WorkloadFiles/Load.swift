@@ -18,6 +18,8 @@ package struct Load: Sendable, Equatable {
         case all
         /// All of them at one node.
         case one
+        /// All of them at this node, counted from 1.
+        case node(Int)
     }
 
     /// The rule's name.
@@ -38,6 +40,10 @@ package struct Load: Sendable, Equatable {
     package var key: String?
     /// How long a caller keeps its slot, in nanoseconds; nil if the rule has no slots.
     package var work: Int64?
+    /// Whether `perSecond` and the bursts are those of each node, as in saved schedules.
+    package var isPerNode: Bool = false
+    /// Whether it would use up an ideal bucket, so that a healed cluster must grant nearly the whole rate.
+    package var isOverDemand: Bool = false
 
     package init(
         rule: String, keys: Int = 1, perSecond: Double, cost: ClosedRange<Int64> = 1...1, pattern: Pattern = .steady,
@@ -52,12 +58,15 @@ package struct Load: Sendable, Equatable {
     }
 
     /// The maximum number of requests in this many seconds.
-    package func requests(in seconds: Int) -> Int64 {
+    package func requests(in seconds: Int, nodes: Int) -> Int64 {
         // This cannot overflow, because every factor has a limit.
         var requests = Int64((perSecond * Double(seconds)).rounded(.up))
         if case .bursts(let every, let of) = pattern {
             requests += (Int64(seconds) * 1_000_000_000 / every + 1) * of
         }
-        return requests
+        return requests * Int64(isPerNode ? arrivals(of: nodes) : 1)
     }
+
+    /// The number of nodes at which its requests arrive.
+    func arrivals(of nodes: Int) -> Int { at != .all || pattern == .hot ? 1 : nodes }
 }

@@ -92,7 +92,7 @@ enum TextFile {
 
 /// A user's own workload and rules.
 enum WorkloadFile {
-    static func read(_ path: String) throws -> MillraceWorkloadFiles.Workload {
+    static func read(_ path: String) throws -> Scenario {
         guard let data = FileManager.default.contents(atPath: path), let text = String(data: data, encoding: .utf8)
         else {
             throw stop("\(path) cannot be read as text", code: 78)
@@ -100,41 +100,16 @@ enum WorkloadFile {
         if text.prefix(40).filter({ !$0.isWhitespace }).hasPrefix(#"{"recording":"#) {
             throw stop("\(path) is a recording: use `simulate replay-traffic \(path) --profile split`", code: 78)
         }
-        do { return try MillraceWorkloadFiles.Workload.read(text, file: path) } catch {
+        do { return try Scenario.read(text, file: path) } catch {
             throw stop("\(error)", code: 78)
         }
     }
 }
 
-extension MillraceSimulator.Workload {
+extension Workload {
     /// Converts a workload file to the simulator's representation.
-    init(_ file: MillraceWorkloadFiles.Workload, name: String) throws {
-        var loads: [Load] = []
-        for load in file.loads {
-            let arrivals = load.at == .one || load.pattern == .hot ? 1 : file.nodes
-            let perNode = load.perSecond / Double(arrivals)
-            func entry(_ perSecond: Double, _ pattern: Load.Pattern) -> Load {
-                var entry = Load(load.rule, keys: load.keys, perSecond: perSecond, cost: load.cost, pattern: pattern)
-                    .with(
-                        onlyNode: arrivals == 1 ? 0 : nil
-                    ).with(criticalPercent: load.criticalPercent == 0 ? nil : load.criticalPercent)
-                (entry.plan, entry.keyName, entry.work) = (load.plan, load.key, load.work)
-                return entry
-            }
-            if load.perSecond > 0 { loads.append(entry(perNode, .steady)) }
-            if case .bursts(let every, let count) = load.pattern {
-                loads.append(entry(0, .bursts(every: every, of: Int(count))))
-                loads[loads.count - 1].sharesBursts = arrivals > 1
-            }
-        }
-        // A trial gets the same load as the rule that it tries.
-        for rule in file.rules {
-            for var load in loads where load.rule == rule.tries {
-                load.rule = rule.name
-                loads.append(load)
-            }
-        }
-        self.init(name: name, rules: file.rules.map { RuleTerms($0) }, loads: loads)
+    init(_ file: Scenario, name: String) throws {
+        self = file.simulated(named: name)
         if let refusal { throw stop("\(name): \(refusal)", code: 78) }
     }
 }

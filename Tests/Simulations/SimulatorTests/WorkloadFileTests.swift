@@ -16,7 +16,7 @@ import Testing
     /// The errors for a text, with their positions.
     static func problems(_ text: String) -> [String] {
         do {
-            _ = try Workload.read(text, file: "w.yaml")
+            _ = try Scenario.read(text, file: "w.yaml")
             return []
         } catch {
             return error.problems.map(\.description)
@@ -60,8 +60,8 @@ import Testing
                 at: one
               - {rule: login, perSecond: 0.5, cost: 3, pattern: steady}
             """
-        let workload = try Workload.read(text, file: "w.yaml")
-        let expected = Workload(
+        let workload = try Scenario.read(text, file: "w.yaml")
+        let expected = Scenario(
             nodes: 5, seconds: 60, profile: "split",
             rules: [
                 try Rule(name: "api", limit: Limit(tokens: 100, per: 1_000_000_000, burst: 200)),
@@ -76,7 +76,7 @@ import Testing
     }
 
     @Test func whatIsLeftOutHasADefault() throws {
-        let workload = try Workload.read(Self.rules + "load:\n  - {rule: api, perSecond: 300}\n", file: "w.yaml")
+        let workload = try Scenario.read(Self.rules + "load:\n  - {rule: api, perSecond: 300}\n", file: "w.yaml")
         #expect(workload.nodes == 3)
         #expect(workload.seconds == 20)
         #expect(workload.profile == nil)
@@ -85,8 +85,8 @@ import Testing
 
     @Test func aPartOfTheRequestsMayBeCritical() throws {
         let rules = Self.rules + "    reserveForCritical: 20%\n"
-        func read(_ critical: String) throws -> Workload {
-            try Workload.read(
+        func read(_ critical: String) throws -> Scenario {
+            try Scenario.read(
                 rules + "load:\n  - {rule: api, perSecond: 300, critical: \(critical)}\n", file: "w.yaml")
         }
         var load = Load(rule: "api", perSecond: 300)
@@ -128,7 +128,7 @@ import Testing
                 "w.yaml:11:5: load[0]: field 'perSecond' is missing: write perSecond: 300",
                 "w.yaml:12:11: load[0]: field 'keys': found '0'; expected a whole number from 1 to 1000000",
                 "w.yaml:13:5: load[0]: unknown field 'persecond': did you mean 'perSecond'?; allowed: rule, keys, perSecond, "
-                    + "cost, pattern, at, critical, plan, key, work",
+                    + "cost, pattern, at, critical, plan, key, work, perNode, overDemand",
                 "w.yaml:14:11: load[1]: field 'rule': no rule has the name 'logn': did you mean 'login'?; rules: api, login",
             ])
     }
@@ -179,7 +179,7 @@ import Testing
     @Test func plansKeysAndSlots() throws {
         let rules = "rules: [{name: a, quota: 5/day, concurrency: 2, plans: {pro: {}}}]\n"
         let text = rules + "load: [{rule: a, perSecond: 1, plan: pro, key: ann, work: 2s}]"
-        let load = try Workload.read(text, file: "w.yaml").loads[0]
+        let load = try Scenario.read(text, file: "w.yaml").loads[0]
         #expect(load.plan == "pro" && load.key == "ann" && load.work == 2_000_000_000)
         let mistakes: [([String], String)] = [
             (Self.problems(text.replacing("plan: pro", with: "plan: gold")), "expected pro"),
@@ -291,7 +291,7 @@ import Testing
 
     @Test func loads() {
         let line = "  - {rule: api, perSecond: 1}\n"
-        let at = Self.rules + "load:\n" + String(repeating: line, count: Workload.maximumLoads)
+        let at = Self.rules + "load:\n" + String(repeating: line, count: Scenario.maximumLoads)
         #expect(Self.problems(at) == [])
         #expect(
             Self.problems(at + line) == [
@@ -301,7 +301,7 @@ import Testing
 
     @Test func bytes() throws {
         let text = Self.rules + "load:\n  - {rule: api, perSecond: 1}\n#"
-        let at = text + String(repeating: "x", count: Workload.maximumBytes - text.utf8.count)
+        let at = text + String(repeating: "x", count: Scenario.maximumBytes - text.utf8.count)
         #expect(Self.problems(at) == [])
         #expect(
             Self.problems(at + "x") == [
@@ -311,7 +311,7 @@ import Testing
 
     @Test func manyMistakesAreCounted() throws {
         let text = Self.rules + "load:\n" + String(repeating: "  - {rule: api, perSecond: 0}\n", count: 30)
-        let error = try #require(throws: WorkloadProblems.self) { try Workload.read(text, file: "w.yaml") }
+        let error = try #require(throws: ScenarioProblems.self) { try Scenario.read(text, file: "w.yaml") }
         #expect(error.problems.count == 20)
         #expect(error.omitted == 10)
     }

@@ -1,87 +1,28 @@
+import MillraceFaultFiles
 import MillraceLimiterCore
 import MillraceRuleFiles
 
-/// Turns a document into a workload and collects all problems. It reads the values of fields in the same way as rules
-/// files.
-struct WorkloadReader {
-    private static let fields = ["nodes", "seconds", "profile", "rules", "load"]
-    private static let loadFields = [
-        "rule", "keys", "perSecond", "cost", "pattern", "at", "critical", "plan", "key", "work",
+/// Reads the field `load` of a scenario.
+struct LoadReader {
+    private static let fields: [String] = [
+        "rule", "keys", "perSecond", "cost", "pattern", "at", "critical", "plan", "key", "work", "perNode",
+        "overDemand",
     ]
 
-    private var reader: RuleReader
-    private let root: Document
+    /// It has the problems so far.
+    var reader: RuleReader
+    /// Where the file begins.
+    let root: Position
     /// The rules that could be read, by name.
-    private var rules: [String: Rule] = [:]
+    let rules: [String: Rule]
     /// The names of all rules in the file, including those with problems.
-    private var names: [String] = []
+    let names: [String]
+    let nodes: Int
 
-    static func read(_ root: Document, file: String) throws(WorkloadProblems) -> Workload {
-        var reader = WorkloadReader(reader: RuleReader(file: file), root: root)
-        let workload = reader.workload()
-        if let error = reader.reader.error { throw error }
-        guard let workload else { preconditionFailure("a workload without a problem was not read") }
-        return workload
-    }
-
-    private init(reader: RuleReader, root: Document) {
-        self.reader = reader
-        self.root = root
-    }
-
-    private mutating func workload() -> Workload? {
-        guard let fields = reader.fields(of: root, path: "the file", known: WorkloadReader.fields) else { return nil }
-        let nodes = fields["nodes"].map { self.nodes($0) } ?? 3
-        let seconds =
-            fields["seconds"].map {
-                reader.integer($0, path: "the file", name: "seconds", range: 1...Workload.maximumSeconds)
-            } ?? 20
-        var profile: String?
-        if let node = fields["profile"] {
-            profile = word(node, name: "profile", path: "the file", of: Workload.profiles)
-        }
-        let rules = rules(fields["rules"])
-        let loads = loads(fields["load"])
-        guard let nodes, let seconds, let loads else { return nil }
-        check(loads, seconds: Int(seconds))
-        return Workload(
-            nodes: nodes, seconds: Int(seconds), profile: profile, rules: rules, loads: loads.map(\.load))
-    }
-
-    private mutating func nodes(_ node: Document) -> Int? {
-        if case .bare("3") = node.content { return 3 }
-        if case .bare("5") = node.content { return 5 }
-        reader.report(node.position, "the file: field 'nodes': found \(node.summary); expected 3 or 5")
-        return nil
-    }
-
-    // MARK: Rules
-
-    private mutating func rules(_ node: Document?) -> [Rule] {
-        // What the reader of rules files expects: a file with rules and nothing else.
-        let entries = node.map { [Document.Entry(key: "rules", position: $0.position, value: $0)] } ?? []
-        let rules = reader.rules(of: Document(content: .map(entries), position: root.position))
-        for rule in rules { self.rules[rule.name] = rule }
-        guard let node, case .list(let items) = node.content else { return rules }
-        if items.isEmpty {
-            reader.report(
-                node.position, "field 'rules': found an empty list; expected at least one rule to put load on")
-        }
-        for item in items {
-            guard case .map(let entries) = item.content, let entry = entries.first(where: { $0.key == "name" }),
-                let name = reader.text(entry.value)
-            else { continue }
-            names.append(name)
-        }
-        return rules
-    }
-
-    // MARK: Loads
-
-    private mutating func loads(_ node: Document?) -> [(load: Load, position: Position)]? {
+    mutating func loads(_ node: Document?) -> [(load: Load, position: Position)]? {
         guard let node else {
             reader.report(
-                root.position,
+                root,
                 "the file has no field 'load': write 'load:' and a list such as "
                     + "'- {rule: api, perSecond: 300}'")
             return nil
@@ -92,10 +33,10 @@ struct WorkloadReader {
                 "field 'load': found \(node.summary); expected a list such as '- {rule: api, perSecond: 300}'")
             return nil
         }
-        guard items.count <= Workload.maximumLoads else {
+        guard items.count <= Scenario.maximumLoads else {
             reader.report(
-                items[Workload.maximumLoads].position,
-                "field 'load': \(items.count) loads, and the maximum is \(Workload.maximumLoads): combine some")
+                items[Scenario.maximumLoads].position,
+                "field 'load': \(items.count) loads, and the maximum is \(Scenario.maximumLoads): combine some")
             return nil
         }
         var loads: [(Load, Position)] = []
@@ -106,37 +47,61 @@ struct WorkloadReader {
     }
 
     private mutating func load(_ node: Document, path: String) -> Load? {
-        guard let fields = reader.fields(of: node, path: path, known: WorkloadReader.loadFields) else { return nil }
+        guard let fields = reader.fields(of: node, path: path, known: LoadReader.fields) else { return nil }
         let rule = rule(fields["rule"], of: node, path: path)
         let keys: Int64? = fields["keys"].map { self.keys($0, path: path) } ?? 1
         let pattern = fields["pattern"].map { self.pattern($0, path: path) } ?? .steady
-        let perSecond = perSecond(fields["perSecond"], of: node, pattern: pattern, path: path)
+        let perSecond: Double? =
+            fields["perNode"].map { perNode($0, isAlone: fields["perSecond"] == nil, path: path) }
+            ?? perSecond(fields["perSecond"], of: node, pattern: pattern, path: path)
         let cost = cost(fields["cost"], path: path)
-        var at: Load.Arrival? = .all
-        if let node = fields["at"] {
-            at = word(node, name: "at", path: path, of: ["all", "one"]).map { $0 == "one" ? .one : .all }
-            if at == .one, pattern == .hot {
-                reader.report(
-                    node.position,
-                    "\(path): field 'at': found 'one', but with pattern 'hot' each key has a node of its own: "
-                        + "remove 'at' or write pattern: steady")
-            }
-        }
+        let at: Load.Arrival? = fields["at"].map { arrival($0, pattern: pattern, path: path) } ?? .all
         let critical = fields["critical"].map { self.critical($0, rule: rule, path: path) } ?? 0
         guard let rule, let keys, let pattern, let perSecond, let cost, let at, let critical else { return nil }
         var load = Load(rule: rule, keys: Int(keys), perSecond: perSecond, cost: cost, pattern: pattern, at: at)
         load.criticalPercent = critical
+        load.isPerNode = fields["perNode"] != nil
+        load.isOverDemand =
+            fields["overDemand"].map { Measure.flag.read($0, path: path, name: "overDemand", reader: &reader) } == 1
         load.key = fields["key"].flatMap { key($0, of: load, path: path) }
         guard let known = rules[rule] else { return load }
         load.plan = fields["plan"].flatMap { plan($0, of: known, path: path) }
-        if let node = fields["cost"] { check(cost: node, of: load, by: known, path: path) }
+        // Saved schedules also ask for more than a burst.
+        if let node = fields["cost"], !load.isPerNode { check(cost: node, of: load, by: known, path: path) }
         load.work = work(fields["work"], of: node, rule: known, path: path)
         return load
     }
 
+    private mutating func arrival(_ node: Document, pattern: Load.Pattern?, path: String) -> Load.Arrival? {
+        let at: Load.Arrival? =
+            WholeNumber(node.scalar ?? "") == nil
+            ? reader.word(node, name: "at", path: path, of: ["all", "one"]).map { $0 == "one" ? .one : .all }
+            : reader.integer(node, path: path, name: "at", range: 1...Int64(nodes)).map { .node(Int($0)) }
+        if at != nil, at != .all, pattern == .hot {
+            reader.report(
+                node.position,
+                "\(path): field 'at': found \(node.summary), but with pattern 'hot' each key has a node of its own: "
+                    + "remove 'at' or write pattern: steady")
+        }
+        return at
+    }
+
+    private mutating func perNode(_ node: Document, isAlone: Bool, path: String) -> Double? {
+        if isAlone, let value = node.scalar.flatMap(Double.init),
+            value == 0 || (1e-7...Double(Scenario.maximumPerSecond)).contains(value)
+        {
+            return value
+        }
+        reader.report(
+            node.position,
+            "\(path): field 'perNode': found \(node.summary); expected a number up to \(Scenario.maximumPerSecond), "
+                + "in place of 'perSecond'")
+        return nil
+    }
+
     private mutating func keys(_ node: Document, path: String) -> Int64? {
         guard reader.text(node)?.first?.isLetter == true else {
-            return reader.integer(node, path: path, name: "keys", range: 1...Workload.maximumKeys)
+            return reader.integer(node, path: path, name: "keys", range: 1...Scenario.maximumKeys)
         }
         reader.report(
             node.position, "\(path): field 'keys': found \(node.summary); expected a number: 'key' takes a name")
@@ -155,14 +120,14 @@ struct WorkloadReader {
     }
 
     private mutating func plan(_ node: Document, of rule: Rule, path: String) -> String? {
-        guard rule.plans.isEmpty else { return word(node, name: "plan", path: path, of: rule.plans.map(\.name)) }
+        guard rule.plans.isEmpty else { return reader.word(node, name: "plan", path: path, of: rule.plans.map(\.name)) }
         reader.report(node.position, "\(path): field 'plan': rule '\(rule.name)' has no plans: add some, or omit it")
         return nil
     }
 
     private mutating func work(_ node: Document?, of load: Document, rule: Rule, path: String) -> Int64? {
         switch (node, rule.concurrency) {
-        case (let node?, _?): return reader.duration(node, path: path, name: "work", range: Workload.workTimes)
+        case (let node?, _?): return reader.duration(node, path: path, name: "work", range: Scenario.workTimes)
         case (let node?, nil):
             reader.report(node.position, "\(path): field 'work': rule '\(rule.name)' has no 'concurrency': omit it")
         case (nil, _?):
@@ -212,7 +177,7 @@ struct WorkloadReader {
         if let node {
             // A whole number has the messages of rules files. They also warn of 1.000.
             guard case .bare(let word) = node.content, WholeNumber(word) == nil else {
-                let range: ClosedRange<Int64> = 1...Workload.maximumPerSecond
+                let range: ClosedRange<Int64> = 1...Scenario.maximumPerSecond
                 return reader.integer(node, path: path, name: "perSecond", range: range).map { Double($0) }
             }
             if word.wholeMatch(of: #/[0-9]{1,6}\.[0-9]{1,6}/#) != nil, let value = Double(word), value > 0 {
@@ -312,9 +277,9 @@ struct WorkloadReader {
             reader.report(bursts.position, "\(path): '\(missing)' is missing: write {bursts: {every: 1s, of: 50}}")
         }
         let every = fields["every"].flatMap {
-            reader.duration($0, path: path, name: "every", range: Workload.burstEvery)
+            reader.duration($0, path: path, name: "every", range: Scenario.burstEvery)
         }
-        let of = fields["of"].flatMap { reader.integer($0, path: path, name: "of", range: 1...Workload.maximumOfBurst) }
+        let of = fields["of"].flatMap { reader.integer($0, path: path, name: "of", range: 1...Scenario.maximumOfBurst) }
         guard let every, let of else { return nil }
         return .bursts(every: every, of: of)
     }
@@ -322,36 +287,26 @@ struct WorkloadReader {
     // MARK: All loads together
 
     /// Loads that are valid on their own may exceed the limits together.
-    private mutating func check(_ loads: [(load: Load, position: Position)], seconds: Int) {
+    mutating func check(_ loads: [(load: Load, position: Position)], seconds: Int) {
         var keys: Int64 = 0
         var requests: Int64 = 0
         for (i, (load, position)) in loads.enumerated() {
             let (oldKeys, oldRequests) = (keys, requests)
             keys += Int64(load.keys)
-            requests += load.requests(in: seconds)
+            requests += load.requests(in: seconds, nodes: nodes)
             // Report only the load that crosses the limit.
-            if oldKeys <= Workload.maximumKeys, keys > Workload.maximumKeys {
+            if oldKeys <= Scenario.maximumKeys, keys > Scenario.maximumKeys {
                 reader.report(
                     position,
-                    "load[\(i)]: with this load there are \(keys) keys, and the maximum is \(Workload.maximumKeys) in "
+                    "load[\(i)]: with this load there are \(keys) keys, and the maximum is \(Scenario.maximumKeys) in "
                         + "all: lower 'keys'")
             }
-            if oldRequests <= Workload.maximumRequests, requests > Workload.maximumRequests {
+            if oldRequests <= Scenario.maximumRequests, requests > Scenario.maximumRequests {
                 reader.report(
                     position,
                     "load[\(i)]: with this load there are \(requests) requests in \(seconds) seconds, and the "
-                        + "maximum is \(Workload.maximumRequests) in all: lower 'perSecond' or 'seconds'")
+                        + "maximum is \(Scenario.maximumRequests) in all: lower 'perSecond' or 'seconds'")
             }
         }
-    }
-
-    /// One of a few words.
-    private mutating func word(_ node: Document, name: String, path: String, of words: [String]) -> String? {
-        if let word = reader.text(node), words.contains(word) { return word }
-        let hint = reader.hint(reader.text(node) ?? "", among: words)
-        reader.report(
-            node.position,
-            "\(path): field '\(name)': found \(node.summary)\(hint); expected " + words.joined(separator: ", "))
-        return nil
     }
 }

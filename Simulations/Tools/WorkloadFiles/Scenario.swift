@@ -2,7 +2,7 @@ package import MillraceLimiterCore
 package import MillraceRuleFiles
 
 /// The problems in a workload file, each with file, line and column. It lists up to 20 and counts the rest.
-package typealias WorkloadProblems = RuleFileError
+package typealias ScenarioProblems = RuleFileError
 
 /// The load of a simulated cluster, as written by a user: its size, its rules and its requests.
 ///
@@ -19,7 +19,7 @@ package typealias WorkloadProblems = RuleFileError
 ///     keys: 10
 ///     perSecond: 300
 /// ```
-package struct Workload: Sendable, Equatable {
+package struct Scenario: Sendable, Equatable {
     /// 3 or 5.
     package var nodes: Int
     /// How long faults go on, in seconds.
@@ -63,9 +63,9 @@ package struct Workload: Sendable, Equatable {
     /// Reads the text of a workload file. `file` is its name in error messages.
     ///
     /// The error lists all problems, not just the first.
-    package static func read(_ text: String, file: String) throws(WorkloadProblems) -> Workload {
-        func malformed(_ position: Position, _ message: String) -> WorkloadProblems {
-            WorkloadProblems(
+    package static func read(_ text: String, file: String) throws(ScenarioProblems) -> Scenario {
+        func malformed(_ position: Position, _ message: String) -> ScenarioProblems {
+            ScenarioProblems(
                 problems: [.init(file: file, line: position.line, column: position.column, message: message)],
                 isMalformed: true)
         }
@@ -84,6 +84,6 @@ package struct Workload: Sendable, Equatable {
             throw malformed(
                 .start, "the file is empty: expected 'rules:' with a list of rules and 'load:' with one of loads")
         }
-        return try WorkloadReader.read(root, file: file)
+        return try ScenarioReader.read(root, file: file)
     }
 }
