@@ -199,7 +199,7 @@ let simulations: [Target] = [
     .target(name: "CMillraceTableWalk", path: "Simulations/Lab/CTableWalk"),
     program(
         "Simulations/Lab/millrace-lab", "CMillraceTableWalk", "MillraceCommandLineSupport", "MillraceClient",
-        "MillraceRingElection", "MillraceTerminalOutput", unixSignals),
+        "MillraceRingElection", "MillraceRunReports", "MillraceTerminalOutput", "MillraceWorkloadFiles", unixSignals),
 ]
 
 let examples: [Target] = [

@@ -43,38 +43,70 @@ final class CarriedTokens: Invariant {
         }
     }
 
+    /// The time in which a version of the rule has served the key.
+    private struct Stage {
+        /// Its place among the key's versions.
+        var index: Int
+        var ledger: Ledger
+        var epochs: ClosedRange<UInt64>?
+        /// Its first admission or return.
+        var start: Int64
+        /// When a later version was known.
+        var end: Int64
+    }
+
     private func judge(_ places: [Int], _ books: Books) {
-        let versions = books.versions(of: books.ledgers[places[0]])
-        // The tokens used at the time `last`, after the admissions of the version at `previous`.
-        var (used, last) = (0.0, Int64(0))
-        var previous: (index: Int, epochs: ClosedRange<UInt64>?)?
-        for (index, version) in versions.enumerated() {
-            guard let place = places.first(where: { books.ledgers[$0].version == version.number }) else { continue }
-            let ledger = books.ledgers[place]
-            let end = versions[(index + 1)...].map(\.since).min() ?? .max
-            // The books lack the order within one event, so returns come first.
-            let admitted = ledger.admitted.filter { $0.time < end || $0.span < 0 }
-                .sorted { ($0.time, $0.span.signum(), $0.number) < ($1.time, $1.span.signum(), $1.number) }
-            guard let first: Int64 = admitted.first.map({ min($0.time, end) }) else { continue }
-            let tenures = epochs[books.ids[place]]
-            if let previous {
-                let isOneTenure = tenures != nil && tenures == previous.epochs && tenures!.count == 1
-                used = carried(used, through: versions[previous.index...index], in: first - last, isOneTenure)
-                last = max(last, first)
+        let versions: [Books.Version] = books.versions(of: books.ledgers[places[0]])
+        let stages: [Stage] = versions.indices.compactMap { index in
+            guard let place = places.first(where: { books.ledgers[$0].version == versions[index].number })
+            else { return nil }
+            let (ledger, end) = (books.ledgers[place], versions[(index + 1)...].map(\.since).min() ?? .max)
+            return ledger.admitted.lazy.filter { $0.time < end || $0.span < 0 }.map(\.time).min().map {
+                Stage(index: index, ledger: ledger, epochs: epochs[books.ids[place]], start: min($0, end), end: end)
             }
-            for (when, span, _) in admitted {
-                // What comes back late must not move the time at which the next version begins.
-                let time = min(when, end)
-                used =
-                    max(min(used, 0), used - refill(of: version.terms, in: time - last)) + version.terms.worth(of: span)
-                last = max(last, time)
-                let excess = used - version.terms.worth(of: version.terms.tolerance)
-                guard previous != nil, span > 0, excess > 1 else { continue }
-                return violated(
-                    "\(ledger.key!) was granted \(Int(excess)) tokens too many in version \(version.number)", at: time)
-            }
-            previous = (index, tenures)
         }
+        // The tokens used at the time `last`, after the previous stage.
+        var (used, last) = (0.0, Int64(0))
+        for (number, stage) in stages.enumerated() {
+            let terms: BucketTerms = versions[stage.index].terms
+            var bucket = IdealBucket(terms, rho: rho)
+            if number > 0 {
+                let previous: Stage = stages[number - 1]
+                let isOneTenure: Bool = stage.epochs?.count == 1 && stage.epochs == previous.epochs
+                used = carried(
+                    used, through: versions[previous.index...stage.index], in: stage.start - last, isOneTenure)
+                bucket.charge(.tokens(used), from: stage.start, to: stage.start)
+            }
+            last = enter(number, of: stages, into: &bucket)
+            bucket.tryToAdmit(.span(0), at: last)
+            let levels: [IdealBucket.Level] = bucket.levels()
+            used = levels[levels.count - 1].excess + terms.worth(of: terms.tolerance)
+            guard number > 0, let over = levels.dropLast().first(where: { $0.excess > 1 }) else { continue }
+            return violated(
+                "\(stage.ledger.name) was granted \(Int(over.excess)) tokens too many in version \(stage.ledger.version)",
+                at: over.time)
+        }
+    }
+
+    /// Enters a stage's admissions, and the tokens of any version that came back before the next stage. Returns the
+    /// time of the last of them.
+    private func enter(_ number: Int, of stages: [Stage], into bucket: inout IdealBucket) -> Int64 {
+        let stage: Stage = stages[number]
+        let next: Int64 = number + 1 < stages.count ? stages[number + 1].start : .max
+        var last: Int64 = stage.start
+        for admission in stage.ledger.admitted where admission.span > 0 && admission.time < stage.end {
+            bucket.admit(.span(admission.span), from: admission.time, to: admission.time)
+            last = max(last, admission.time)
+        }
+        for ledger in stages.lazy.map(\.ledger) {
+            for back in ledger.admitted where back.span < 0 && back.time >= stage.start && back.time < next {
+                // What comes back late must not move the time at which the next version begins.
+                let time: Int64 = min(back.time, stage.end)
+                bucket.giveBack(.tokens(ledger.terms.worth(of: -back.span)), from: time, to: time)
+                last = max(last, time)
+            }
+        }
+        return last
     }
 
     /// The least that is left of `used` tokens after they have passed through these versions in `time` nanoseconds.
@@ -89,7 +121,7 @@ final class CarriedTokens: Invariant {
         for later in versions.drop(while: { $0.terms.hasSameRate(as: versions.first!.terms) }) {
             left = min(left, later.terms.worth(of: later.terms.tolerance))
         }
-        return max(min(used, 0), left - versions.reduce(0) { max($0, refill(of: $1.terms, in: time + unlogged)) })
+        return max(0, left - versions.reduce(0) { max($0, refill(of: $1.terms, in: time + unlogged)) })
     }
 
     private func refill(of terms: BucketTerms, in time: Int64) -> Double {

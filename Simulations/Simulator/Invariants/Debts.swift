@@ -9,18 +9,15 @@ import MillraceOwners
 /// It takes the costs from the callers, and not from the owners. Allowances that were lent before a charge stay valid,
 /// and a zombie cannot know what its successor was told.
 final class Debts: Invariant {
-    /// A charge, or with a negative span, tokens that came back.
-    private struct Entry {
-        /// It took effect between these two times.
-        var asked: Int64
-        var confirmed: Int64
-        var span: Int64
-        /// Tenures from this epoch on must know about it.
-        var epoch: UInt64
+    private enum Event {
+        /// Tenures from `epoch` on must know about it.
+        case charged(span: Int64, asked: Int64, confirmed: Int64, epoch: UInt64)
+        case tookBack(span: Int64, time: Int64)
+        case admitted(span: Int64, time: Int64, wait: Int64, epoch: UInt64)
     }
 
-    /// In request order.
-    @exclusivity(unchecked) private var entries: [BucketID: [Entry]] = [:]
+    /// What has happened to each bucket since its first charge or return.
+    @exclusivity(unchecked) private var events: [BucketID: [Event]] = [:]
     /// The tokens that callers have given back, less what owners have taken, by the key's record.
     @exclusivity(unchecked) private var given: [BucketID: Double] = [:]
     /// The refunds that a later tenure may take again, by the key's record.
@@ -42,8 +39,8 @@ final class Debts: Invariant {
     }
 
     override func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {
-        let entry = Entry(asked: asked, confirmed: cluster.time, span: span, epoch: epochs[bucket.range.index])
-        add(entry, to: bucket.id)
+        events[bucket.id, default: []].append(
+            .charged(span: span, asked: asked, confirmed: cluster.time, epoch: epochs[bucket.range.index]))
     }
 
     override func callerGivesBack(_ span: Int64, to id: BucketID, _ cluster: SimulatedCluster) {
@@ -53,7 +50,7 @@ final class Debts: Invariant {
 
     override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
         let id = admission.id
-        add(Entry(asked: cluster.time, confirmed: .min, span: admission.time, epoch: 0), to: id)
+        events[id, default: []].append(.tookBack(span: -admission.time, time: cluster.time))
         let record = cluster.books.place(of: id).flatMap { cluster.books.ledgers[$0].record } ?? id
         if let at = provisional[record]?.firstIndex(where: { $0.name == admission.name && $0.epoch < admission.epoch })
         {
@@ -65,8 +62,7 @@ final class Debts: Invariant {
         given[record] = left
         // A millionth of a token: rounding.
         guard left < -1e-6 else { return }
-        let ledger: Ledger? = cluster.books.place(of: id).map { cluster.books.ledgers[$0] }
-        let name: String = ledger.map { "\($0.key!) of \($0.rule ?? "its callers' limit")" } ?? "\(id)"
+        let name: String = cluster.books.place(of: id).map { cluster.books.ledgers[$0].name } ?? "\(id)"
         violated("\(name) got \(-left) tokens more back than its callers gave", at: cluster.time)
     }
 
@@ -75,22 +71,34 @@ final class Debts: Invariant {
     override func ownerAdmitted(
         _ admission: Owner.Admission, at time: Int64, by node: Int, _ cluster: SimulatedCluster
     ) {
-        guard let entries = entries[admission.id] else { return }
-        var sum = Int128(admission.time)
-        for entry in entries.reversed() where entry.confirmed < cluster.time && entry.epoch <= admission.epoch {
-            sum += Int128(entry.span)
-            let elapsed = Int128(time - entry.asked)
-            // 2 ns: rounding of the clocks.
-            let excess = sum - Int128(admission.terms.tolerance) - elapsed - elapsed * Int128(rho) / 1_000_000_000 - 2
-            guard excess > 0 else { continue }
-            return violated(
-                "node \(node + 1) admitted a request of \(admission.id) \(excess) ns before its charges were paid",
-                at: cluster.time)
+        events[admission.id]?.append(
+            .admitted(span: admission.time, time: cluster.time, wait: time - cluster.time, epoch: admission.epoch))
+    }
+
+    override func ended(_ cluster: SimulatedCluster) {
+        for (id, ledger) in zip(cluster.books.ids, cluster.books.ledgers) {
+            guard let events = events[id] else { continue }
+            let tenures: [UInt64] = events.compactMap {
+                if case .admitted(_, _, _, let epoch) = $0 { epoch } else { nil }
+            }
+            for tenure in Set(tenures).sorted() { judge(events, of: ledger, in: tenure) }
         }
     }
 
-    private func add(_ entry: Entry, to id: BucketID) {
-        let place = entries[id]?.lastIndex { $0.asked <= entry.asked }.map { $0 + 1 } ?? 0
-        entries[id, default: []].insert(entry, at: place)
+    private func judge(_ events: [Event], of ledger: Ledger, in tenure: UInt64) {
+        var bucket = IdealBucket(ledger.terms, rho: rho)
+        for event in events {
+            switch event {
+            case .charged(let span, let asked, let confirmed, let epoch):
+                // It binds the decisions after the instant of its confirmation.
+                if epoch <= tenure { bucket.charge(.span(span), from: asked, to: confirmed + 1) }
+            case .tookBack(let span, let time): bucket.giveBack(.span(span), from: time, to: time)
+            case .admitted(let span, let time, let wait, let epoch):
+                if epoch == tenure { bucket.tryToAdmit(.span(span), at: time, wait: wait) }
+            }
+        }
+        guard let first = bucket.levels().first(where: { $0.excess > 0 }) else { return }
+        violated(
+            "\(ledger.name) admitted a request \(first.excess) tokens before its charges were paid", at: first.time)
     }
 }

@@ -60,14 +60,10 @@ package class Invariant {
     func ownerAdmitted(_ admission: Owner.Admission, at time: Int64, by node: Int, _ cluster: SimulatedCluster) {}
     /// An owner has lent a span, to another node or to its own.
     func ownerLent(_ loan: Owner.LentAllowance, by node: Int, _ cluster: SimulatedCluster) {}
-    /// A holder has admitted `span` virtual nanoseconds from an allowance, now.
-    func holderAdmitted(_ bucket: RequestedBucket, _ span: Int64, by node: Int, _ cluster: SimulatedCluster) {}
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
     /// A caller asks to give back `span` virtual nanoseconds.
     func callerGivesBack(_ span: Int64, to id: BucketID, _ cluster: SimulatedCluster) {}
-    /// An owner has taken back a turn before it was due.
-    func ownerWithdrew(_ turn: SimulatedCluster.BookedTurn) {}
     /// An owner has taken back tokens that it had admitted.
     func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {}
     /// A caller has acquired a slot.
@@ -91,14 +87,11 @@ package class Invariant {
     package static func all(rho: Int64, beyond: Int64 = 0, lag: Int64 = 100_000_000) -> [Invariant] {
         let clocks: [Invariant] =
             beyond > 0
-            ? [
-                Promise(rho: rho + 4 * beyond, stretch: 4 * beyond),
-                LoggedRates(rho: rho + 4 * beyond, stretch: 4 * beyond),
-            ]
+            ? [Promise(rho: rho + 4 * beyond, stretch: 4 * beyond)]
             : [
                 Promise(rho: rho), AxisContinuity(rho: rho), SpanDisjointness(), Expiry(rho: rho), ZombieMargin(),
                 SlotCount(), Debts(rho: rho), CrashPause(), CarriedTokens(rho: rho), QuotaWindows(rho: rho, lag: lag),
-                KeyChanges(), LoggedRates(rho: rho),
+                KeyChanges(),
             ]
         return clocks + whileClocksAdvance() + independentOfClocks()
     }

@@ -1,157 +1,79 @@
-import MillraceHolders
 import MillraceLimiterCore
-import MillraceOwners
 
-/// The promise: no window (t1, t2] of any bucket admits more than `tau + (t2 - t1) * (1 + rho)` of virtual time
-/// (design, section 1).
+/// The first promise: no key gets more than its burst and its refill (design, section 1). It shows the books to an
+/// ``IdealBucket``. If a part is kept for critical requests, the normal requests have a smaller bucket too.
 ///
-/// Each bucket has a shadow bucket in true time, which sees the admissions of all nodes. If a part is kept for
-/// critical requests, the normal requests have a smaller shadow bucket too. ``LoggedRates`` judges the log.
+/// Owners and their allowances are judged by the moments of their decisions. Rules that have moved to the log are also
+/// judged by what callers have seen, before, during and after the move (design, "A rule has one home"). If such a rule
+/// has changed, each version must keep its own limit, and the log must keep the highest limit across all of them.
 final class Promise: Invariant {
-    private struct Shadow {
-        var tolerance: Int64
-        var interval: Int64
-        /// The sum of the admitted virtual time, and its smallest lead over real time so far.
-        var sum: Int64 = 0
-        var minimum: Int64 = .max
-        var lastTime: Int64 = .min
-        var longestWait: Int64 = 0
-        /// Admissions that are due later, earliest last.
-        var later: [(time: Int64, span: Int64)] = []
-    }
-
     private let rho: Int64
-    private struct Name: Hashable, Comparable {
-        var id: BucketID
-        /// If this is not 0, only the normal requests count that were decided with this part kept for critical ones.
-        var reserve: Int64 = 0
-
-        static func < (a: Name, b: Name) -> Bool { (a.id, a.reserve) < (b.id, b.reserve) }
-    }
-
-    @exclusivity(unchecked) private var shadows: [Name: Shadow] = [:]
-    @exclusivity(unchecked) private var names: [BucketID: [Name]] = [:]
-    @exclusivity(unchecked) private var waiting: Set<Name> = []
-    /// Each shadow at its first wait, and what it has counted since.
-    @exclusivity(unchecked) private var pasts: [Name: (start: Shadow, counted: [(time: Int64, span: Int64)])] = [:]
-
-    /// How much tolerances are stretched, in parts in 10^9.
+    /// How much bursts are stretched, in parts in 10^9.
     private let stretch: Int64
 
     init(rho: Int64, stretch: Int64 = 0) {
-        self.rho = rho
-        self.stretch = stretch
-        super.init("Promise", admissions: true)
+        (self.rho, self.stretch) = (rho, stretch)
+        super.init("Promise")
     }
 
-    override func holderAdmitted(_ bucket: RequestedBucket, _ span: Int64, by node: Int, _ cluster: SimulatedCluster) {
-        // An allowance stays valid if it was lent before the reserve changed.
-        let hasChanged = cluster.books.place(of: bucket.id).map { cluster.books.ledgers[$0].hasChangedReserve } ?? false
-        admit(
-            bucket.id, bucket.terms, isNormal: bucket.isPartlyClosed && !hasChanged, span, at: cluster.time,
-            now: cluster.time)
-    }
-
-    /// It is unknown when these tokens were taken, so the promise applies to the net amount.
-    override func ownerTookBack(_ admission: Owner.Admission, _ cluster: SimulatedCluster) {
-        for name in names[admission.id] ?? [] {
-            takeDue(name, upTo: cluster.time)
-            add(name, admission.time, at: cluster.time)
+    override func ended(_ cluster: SimulatedCluster) {
+        let books: Books = cluster.books
+        for (id, ledger) in zip(books.ids, books.ledgers) {
+            judge(decided: ledger.admitted + (books.forged[id]?.admitted ?? []), of: ledger)
+        }
+        for (id, ledger) in books.forged.sorted(by: { $0.key < $1.key }) where books.place(of: id) == nil {
+            judge(decided: ledger.admitted, of: ledger)
+        }
+        // A change of the reserve makes no new version, so no caller can tell which reserve has decided.
+        let knowsReserve: Bool = cluster.marks[.ruleChange] + cluster.marks[.ruleReplaced] == 0
+        for places in books.placesByKey where books.hasMoved(places[0]) {
+            let ledgers: [Ledger] = places.map { books.ledgers[$0] }
+            judge(moved: ledgers, books.versions(of: ledgers[0]), knowsReserve: knowsReserve)
         }
     }
 
-    override func ownerWithdrew(_ turn: SimulatedCluster.BookedTurn) {
-        for name in names[turn.bucket] ?? [] {
-            if let at = shadows[name]!.later.firstIndex(where: { $0 == (turn.due, turn.span) }) {
-                shadows[name]!.later.remove(at: at)
-            } else if let at = pasts[name]?.counted.lastIndex(where: { $0 == (turn.due, turn.span) }) {
-                // An axis that has fallen back takes back a turn whose true time has passed. Nobody was served then.
-                pasts[name]!.counted.remove(at: at)
-                countAgain(name)
+    private func judge(decided admissions: [Ledger.Admission], of ledger: Ledger) {
+        for reserve in Set(admissions.lazy.map(\.reserve)).union([0]).sorted() {
+            var bucket = IdealBucket(ledger.terms, reserve: reserve, rho: rho, stretch: stretch)
+            for admission in admissions {
+                let time: Int64 = admission.time
+                if admission.span < 0 {
+                    bucket.giveBack(.span(-admission.span), from: time, to: time)
+                } else if reserve == 0 || admission.reserve == reserve {
+                    bucket.admit(.span(admission.span), from: time, to: time, wait: admission.wait)
+                }
             }
+            report(bucket, of: ledger, reserve > 0 ? " for normal requests" : "")
         }
     }
 
-    private func countAgain(_ name: Name) {
-        let (start, counted) = pasts[name]!
-        (shadows[name]!.sum, shadows[name]!.minimum) = (start.sum, start.minimum)
-        (shadows[name]!.lastTime, pasts[name]!.counted) = (start.lastTime, [])
-        for (time, span) in counted { add(name, span, at: time) }
-    }
-
-    override func ownerAdmitted(
-        _ admission: Owner.Admission, at time: Int64, by node: Int, _ cluster: SimulatedCluster
-    ) {
-        admit(
-            admission.id, admission.terms, isNormal: admission.priority == .normal, admission.time, at: time,
-            now: cluster.time)
-    }
-
-    override func looked(_ cluster: SimulatedCluster) { settle(upTo: cluster.time) }
-
-    override func ended(_ cluster: SimulatedCluster) { settle(upTo: .max) }
-
-    private func settle(upTo now: Int64) {
-        for id in waiting.sorted() {
-            takeDue(id, upTo: now)
-            if shadows[id]!.later.isEmpty { waiting.remove(id) }
+    /// `ledgers` are those of one key.
+    private func judge(moved ledgers: [Ledger], _ versions: [Books.Version], knowsReserve: Bool) {
+        let returns: [TokenUse] = ledgers.flatMap { $0.uses.filter(\.isGiveBack) }
+        func judge(_ uses: [TokenUse], under limits: [BucketTerms], for priority: Priority, _ scope: String) {
+            guard var bucket = IdealBucket(widestOf: limits, for: priority, rho: rho, stretch: stretch) else { return }
+            for use in uses + returns { use.enter(into: &bucket) }
+            report(bucket, of: ledgers[0], scope + ", as callers saw it")
         }
+        for ledger in ledgers {
+            let alone: Range<Int64> = versions.timeAlone(of: ledger.version)
+            let uses: [TokenUse] = ledger.uses.filter {
+                !$0.isGiveBack && alone.contains($0.earliest) && alone.contains($0.latest)
+            }
+            judge(uses, under: [ledger.terms], for: .critical, "")
+            guard knowsReserve, !ledger.hasChangedReserve, ledger.terms.criticalReserve > 0 else { continue }
+            let normal: [TokenUse] = uses.filter { if case .take(.normal) = $0.kind { true } else { false } }
+            judge(normal, under: [ledger.terms], for: .normal, " for normal requests")
+        }
+        guard versions.count > 1 else { return }
+        // Turns and debts keep their times, although their tokens drain at the new rate.
+        let taken: [TokenUse] = ledgers.flatMap(\.uses).filter { if case .take = $0.kind { $0.isOfLog } else { false } }
+        judge(taken, under: versions.map(\.terms), for: .critical, " across changes")
     }
 
-    private func admit(
-        _ id: BucketID, _ terms: BucketTerms, isNormal: Bool, _ span: Int64, at time: Int64, now: Int64
-    ) {
-        let (tolerance, interval) = (terms.tolerance, terms.emissionInterval)
-        admit(Name(id: id), tolerance: tolerance, interval: interval, span, at: time, now: now)
-        guard isNormal, terms.criticalReserve > 0 else { return }
-        admit(
-            Name(id: id, reserve: terms.criticalReserve), tolerance: tolerance - terms.criticalReserve,
-            interval: interval, span,
-            at: time,
-            now: now)
-    }
-
-    private func admit(_ id: Name, tolerance: Int64, interval: Int64, _ span: Int64, at time: Int64, now: Int64) {
-        if shadows[id] == nil {
-            let more = Int64(Int128(tolerance) * Int128(stretch) / 1_000_000_000) + stretch
-            shadows[id] = Shadow(tolerance: tolerance + more, interval: interval)
-            names[id.id, default: []].append(id)
-        }
-        takeDue(id, upTo: now)
-        if time > now {
-            if pasts[id] == nil { pasts[id] = (shadows[id]!, []) }
-            shadows[id]!.longestWait = max(shadows[id]!.longestWait, time - now)
-            let place = shadows[id]!.later.firstIndex { $0.time <= time } ?? shadows[id]!.later.count
-            shadows[id]!.later.insert((time, span), at: place)
-            waiting.insert(id)
-        } else {
-            add(id, span, at: time)
-        }
-    }
-
-    private func takeDue(_ id: Name, upTo now: Int64) {
-        while let next = shadows[id]!.later.last, next.time <= now {
-            shadows[id]!.later.removeLast()
-            add(id, next.span, at: next.time)
-        }
-    }
-
-    private func add(_ id: Name, _ span: Int64, at time: Int64) {
-        let stretched = time + Int64((Int128(time) * Int128(rho) + 999_999_999) / 1_000_000_000)
-        var shadow = shadows[id]!
-        // No window begins within an instant, whose returns are booked before its admissions.
-        if time != shadow.lastTime { shadow.minimum = min(shadow.minimum, shadow.sum - stretched) }
-        shadow.lastTime = time
-        shadow.sum += span
-        shadows[id] = shadow
-        if shadow.longestWait > 0 { pasts[id]!.counted.append((time, span)) }
-        // Waits are timed by different clocks (proof, "Waiting"). 2 ns: rounding of the two stretched times.
-        let drift = Int64(2 * Int128(shadow.longestWait) * Int128(rho) / 1_000_000_000)
-        let excess = shadow.sum - stretched - shadow.minimum - shadow.tolerance - drift - 2
-        if excess > 0 {
-            violated(
-                "\(id.id) admitted \(id.reserve > 0 ? "for normal requests " : "")\(Double(excess) / Double(shadow.interval)) tokens too many (\(excess) ns of virtual time)",
-                at: time)
-        }
+    private func report(_ bucket: IdealBucket, of ledger: Ledger, _ scope: String) {
+        let over: [IdealBucket.Level] = bucket.levels().filter { $0.excess > 0 }
+        guard let first = over.first, let most = over.map(\.excess).max() else { return }
+        violated("\(ledger.name) admitted up to \(most) tokens too many\(scope)", at: first.time)
     }
 }

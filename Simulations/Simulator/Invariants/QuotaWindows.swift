@@ -69,13 +69,12 @@ final class QuotaWindows: Invariant {
     }
 
     private func judge(_ rate: (perSecond: Int64, burst: Int64), _ ledger: QuotaLedger) {
-        let uses: [TokenUse] = ledger.admissions(ofWindow: 0).map {
-            TokenUse(kind: .take(.normal), tokens: $0.tokens, earliest: $0.request.asked, latest: $0.request.heard)
+        let interval: Double = 1e9 / Double(rate.perSecond)
+        var bucket = IdealBucket(interval: interval, burst: .tokens(Double(rate.burst)), rho: rho)
+        for admission in ledger.admissions(ofWindow: 0) {
+            bucket.admit(.tokens(Double(admission.tokens)), from: admission.request.asked, to: admission.request.heard)
         }
-        let refill: Double = Double(rate.perSecond) / 1e9 * (1 + Double(rho) / 1e9)
-        guard let (tokens, end) = uses.fullestInterval(refillPerNanosecond: refill),
-            tokens > Double(rate.burst) + refill
-        else { return }
-        violated("the rate of \(ledger.key) admitted \(tokens - Double(rate.burst)) tokens too many", at: end)
+        guard let worst = bucket.worstLevel(), worst.excess > 0 else { return }
+        violated("the rate of \(ledger.key) admitted \(worst.excess) tokens too many", at: worst.time)
     }
 }

@@ -9,6 +9,20 @@ package struct Ledger {
         package var priority: Priority
     }
 
+    /// What an owner or one of its allowances has admitted.
+    package struct Admission {
+        /// When it was decided, or is due.
+        package var time: Int64
+        /// In virtual nanoseconds. It is negative for tokens that were put back unused, and may be admitted again.
+        package var span: Int64
+        /// One event may decide several requests, so decisions have numbers.
+        var number: Int = 0
+        /// How long after its decision it is due.
+        var wait: Int64 = 0
+        /// The nanoseconds of the bucket that were closed to it, since they are kept for critical requests.
+        var reserve: Int64 = 0
+    }
+
     /// The terms of the whole bucket.
     package let terms: BucketTerms
     /// The key that callers ask for. It is the same for all versions of the rule.
@@ -27,9 +41,8 @@ package struct Ledger {
     var wasCharged = false
     /// Requests, in the order in which they were made.
     package private(set) var offered: [(time: Int64, cost: Int64)] = []
-    /// All admissions of owners and their allowances, in virtual nanoseconds, at the time when they were decided or are
-    /// due. One event may decide several requests, so decisions have numbers.
-    package private(set) var admitted: [(time: Int64, span: Int64, number: Int)] = []
+    /// In the order of the decisions.
+    package private(set) var admitted: [Admission] = []
     /// The virtual time that owners admitted. A token may be worth decades, and may be given back and taken again.
     private(set) var spentByOwners: Int128 = 0
     /// The virtual time that owners admitted and callers have heard of.
@@ -55,14 +68,27 @@ package struct Ledger {
         if wait > maximumWait { maximumWait = wait }
     }
 
-    mutating func spentLocally(cost: Int64, priority: Priority, node: Int, at time: Int64, number: Int) {
-        admitted.append((time, terms.time(of: cost, for: .critical)!, number))
-        grants.append(Grant(time: time, node: node, cost: cost, priority: priority))
+    /// The key and its rule, for people.
+    var name: String { key.map { "\($0) of \(rule ?? "its callers' limit")" } ?? "a forged bucket" }
+
+    /// What was closed to a holder's admission. An allowance stays valid if it was lent before the reserve changed.
+    func reserve(closedTo bucket: RequestedBucket) -> Int64 {
+        bucket.isPartlyClosed && !hasChangedReserve ? bucket.terms.criticalReserve : 0
     }
 
-    package mutating func spentByOwner(_ span: Int64, at time: Int64, number: Int = 0) {
-        admitted.append((time, span, number))
-        spentByOwners += Int128(span)
+    mutating func spentLocally(cost: Int64, of bucket: RequestedBucket, node: Int, at time: Int64, number: Int) {
+        let span: Int64 = terms.time(of: cost, for: .critical)!
+        admitted.append(Admission(time: time, span: span, number: number, reserve: reserve(closedTo: bucket)))
+        grants.append(Grant(time: time, node: node, cost: cost, priority: bucket.priority))
+    }
+
+    package mutating func spentByOwner(_ span: Int64, at time: Int64) {
+        spentByOwner(Admission(time: time, span: span))
+    }
+
+    mutating func spentByOwner(_ admission: Admission) {
+        admitted.append(admission)
+        spentByOwners += Int128(admission.span)
     }
 
     /// `isOwners` is false if the log may have decided.
@@ -86,23 +112,8 @@ package struct Ledger {
     mutating func refusedLocally() { limited += 1 }
 
     /// Some of the admitted virtual time was put back unused. It may be admitted again.
-    mutating func returned(_ span: Int64, at time: Int64, number: Int) { admitted.append((time, -span, number)) }
-
-    /// How far the fullest window exceeds the promise, in nanoseconds of virtual time. It is 0 or less if the promise
-    /// was kept.
-    package func worstExcess(rho: Int64) -> Int64 {
-        // In virtual time: the sum of the spans in (t1, t2] is at most tau + (t2 - t1) * (1 + rho).
-        func stretched(_ t: Int64) -> Int64 { t + Int64((Int128(t) * Int128(rho) + 999_999_999) / 1_000_000_000) }
-        var minimum = Int64.max
-        var sum: Int64 = 0
-        var worst = Int64.min
-        for (time, span, _) in admitted.sorted(by: { $0.time < $1.time }) {
-            minimum = min(minimum, sum - stretched(time))
-            sum += span
-            worst = max(worst, sum - stretched(time) - minimum - terms.tolerance)
-        }
-        // Rounding of the two stretched times.
-        return worst == .min ? -terms.tolerance : worst - 2
+    mutating func returned(_ span: Int64, at time: Int64, number: Int) {
+        admitted.append(Admission(time: time, span: -span, number: number))
     }
 
     /// The tokens that callers were granted, and those that one ideal bucket would have granted for the same requests.
@@ -123,8 +134,8 @@ package struct Ledger {
     /// How long an ideal bucket that has made the same admissions needs to fill at `time`, in nanoseconds.
     func idealLead(at time: Int64) -> Int64 {
         var tat: Int64 = 0
-        for (at, span, _) in admitted.sorted(by: { ($0.time, $0.number) < ($1.time, $1.number) }) {
-            tat = max(tat, at) + span
+        for admission in admitted.sorted(by: { ($0.time, $0.number) < ($1.time, $1.number) }) {
+            tat = max(tat, admission.time) + admission.span
         }
         return max(0, tat - time)
     }
@@ -133,7 +144,7 @@ package struct Ledger {
     func asHeard(at moment: (TokenUse) -> Int64) -> Ledger {
         var ledger: Ledger = self
         ledger.admitted = uses.filter { !$0.isGiveBack }.map { use in
-            (moment(use), terms.time(ofCharge: use.tokens - (use.rest?.tokens ?? 0)) ?? 0, 0)
+            Admission(time: moment(use), span: terms.time(ofCharge: use.tokens - (use.rest?.tokens ?? 0)) ?? 0)
         }
         return ledger
     }

@@ -216,7 +216,7 @@ extension SimulatedCluster {
     func carryOutForClients(of node: Int, _ there: SimulatedNode.Process) {
         for admission in there.outputs.clientAdmissions {
             let bucket = RequestedBucket(id: admission.id, range: RangeID(0), terms: admission.terms)
-            book(admission.time, of: bucket.with(admission.priority), spentAt: node)
+            book(admission.time, of: bucket.with(admission.priority))
         }
         guard !clients.isEmpty else { return }
         var messages = there.outputs.clientMessages
@@ -254,7 +254,7 @@ extension SimulatedCluster {
 
     func finishClient(_ i: Int, _ process: SimulatedClient.Process) {
         let now = clients[i].clock.reading(at: time)
-        let outputs = bookSpending(of: process.store, at: nodes.count + i) { process.runtime.finish(now: now) }
+        let outputs = bookSpending(of: process.store) { process.runtime.finish(now: now) }
         if let directory = outputs.directory { process.directory = directory }
         for decided in outputs.decided { answerClient(i, process, decided) }
         for (number, answer) in outputs.keyAnswers { self.answer(change: number, answer) }

@@ -43,22 +43,21 @@ extension SimulatedCluster {
     }
 
     /// Lets a runtime finish its events, and books the waiting requests that it has admitted from allowances.
-    func bookSpending<Result>(of store: TableStore, at place: Int, _ finish: () -> Result) -> Result {
+    func bookSpending<Result>(of store: TableStore, _ finish: () -> Result) -> Result {
         store.notesSpending = true
         let result: Result = finish()
         store.notesSpending = false
-        for (bucket, cost) in store.spending.takeAll() { book(bucket.time(of: cost)!, of: bucket, spentAt: place) }
+        for (bucket, cost) in store.spending.takeAll() { book(bucket.time(of: cost)!, of: bucket) }
         return result
     }
 
     /// Books tokens that a holder has spent for a caller who hears of it as of an owner's decision.
-    func book(_ span: Int64, of bucket: RequestedBucket, spentAt place: Int) {
+    func book(_ span: Int64, of bucket: RequestedBucket) {
         guard !quotaCallers.buckets.contains(bucket.id) else { return }
         trace.fold(UInt64(bitPattern: span))
         guard let book = books.openPlace(ofDecided: bucket.id) else { return }
-        let number: Int = books.nextAdmission()
-        books.ledgers[book].spentByOwner(span, at: time, number: number)
-        for invariant in ofAdmissions { invariant.holderAdmitted(bucket, span, by: place, self) }
+        let (number, reserve) = (books.nextAdmission(), books.ledgers[book].reserve(closedTo: bucket))
+        books.ledgers[book].spentByOwner(Ledger.Admission(time: time, span: span, number: number, reserve: reserve))
     }
 
     /// Runs `body` after `delay`, or once the caller is awake again. It does not run if the caller has died.

@@ -62,18 +62,9 @@ extension SimulatedCluster {
 
     /// All violations so far of the rules that must hold at any time.
     package func problems() -> [String] {
-        var found = failures
-        for (id, ledger) in ledgers {
-            let excess = ledger.worstExcess(rho: parameters.rho)
-            if excess > 0 {
-                found.append(
-                    "seed \(seed): \(id) (\(ledger.terms.unit) per \(ledger.terms.emissionInterval) ns, \(ledger.terms.tolerance) ns) "
-                        + "admitted \(Double(excess) / Double(ledger.terms.emissionInterval)) tokens too many")
-            }
-        }
-        let logged = LoggedRates(rho: parameters.rho)
-        logged.ended(self)
-        return found + logged.violations.map { "seed \(seed): \($0.what)" }
+        let promise = Promise(rho: parameters.rho)
+        promise.ended(self)
+        return failures + promise.violations.map { "seed \(seed): \($0.what)" }
             + books.overstated.map { "seed \(seed): callers of \($0) heard of more admissions than owners made" }
     }
 

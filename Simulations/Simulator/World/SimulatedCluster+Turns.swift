@@ -6,8 +6,6 @@ extension SimulatedCluster {
     /// How the admission of a request that waits was booked.
     struct BookedTurn {
         var bucket: BucketID
-        var due: Int64
-        var span: Int64
         var ledger: Int?
         var number: Int
     }
@@ -22,8 +20,8 @@ extension SimulatedCluster {
     func withdrawTurn(_ returned: Owner.Admission) -> Bool {
         guard let name = returned.name, let turn = bookedTurns.removeValue(forKey: name) else { return false }
         if let ledger = turn.ledger { books.ledgers[ledger].withdraw(admission: turn.number) }
+        books.forged[turn.bucket]?.withdraw(admission: turn.number)
         books.tokensComeBack(to: turn.bucket)
-        for invariant in ofAdmissions { invariant.ownerWithdrew(turn) }
         return true
     }
 }

@@ -33,11 +33,8 @@ extension SimulatedCluster {
         }
         let number: Int = books.nextAdmission()
         books.ledgers[question.ledger].spentLocally(
-            cost: cost, priority: bucket.priority, node: question.place, at: time, number: number)
+            cost: cost, of: bucket, node: question.place, at: time, number: number)
         book(use(.take(bucket.priority), question), of: question)
-        for invariant in ofAdmissions {
-            invariant.holderAdmitted(bucket, bucket.time(of: cost)!, by: question.place, self)
-        }
     }
 
     /// The tokens of a question that is answered now. Another clock has timed the wait.

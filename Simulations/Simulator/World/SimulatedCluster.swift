@@ -308,7 +308,7 @@ package final class SimulatedCluster {
         precondition(!process.isCarryingOut, "an event of node \(i + 1) within another one of its events")
         process.isCarryingOut = true
         let early = process.runtime.hasMuchToApply ? process.runtime.takeWorkOfLog() : nil
-        bookSpending(of: process.store, at: i) { process.runtime.finish(now: now, into: &process.outputs) }
+        bookSpending(of: process.store) { process.runtime.finish(now: now, into: &process.outputs) }
         if let early {
             process.outputs.writes.insert(contentsOf: early.writes, at: 0)
             process.outputs.messages.insert(contentsOf: early.messages, at: 0)
@@ -362,16 +362,20 @@ package final class SimulatedCluster {
             for invariant in ofAdmissions { invariant.ownerTookBack(admission, self) }
             return
         }
-        let number: Int = book == nil ? 0 : books.nextAdmission()
+        let number: Int = books.nextAdmission()
         if due > 0, let name = admission.name {
-            bookedTurns[name] = BookedTurn(
-                bucket: admission.id, due: time + due, span: admission.time, ledger: book, number: number)
+            bookedTurns[name] = BookedTurn(bucket: admission.id, ledger: book, number: number)
         }
+        let spent = Ledger.Admission(
+            time: time + due, span: admission.time, number: number, wait: max(0, due),
+            reserve: admission.priority == .normal ? admission.terms.criticalReserve : 0)
         if let book {
-            books.ledgers[book].spentByOwner(admission.time, at: time + due, number: number)
+            books.ledgers[book].spentByOwner(spent)
             if trace.keeps, let name = admission.name {
                 decisionTimes.decided(name, (time + due, books.ledgers[book].version))
             }
+        } else {
+            books.forged[admission.id, default: Ledger(terms: admission.terms)].spentByOwner(spent)
         }
         trace.fold(UInt64(bitPattern: admission.time))
         for invariant in ofAdmissions { invariant.ownerAdmitted(admission, at: time + due, by: i, self) }

@@ -153,9 +153,11 @@ package struct Fleet<C: Coordinator> {
             from: conditions.loadStart + conditions.settlingTime, to: end)
         outcome.unavailable = ledger.unavailable
         // The promise allows for the drift of clocks. Do the same for all strategies.
-        outcome.excess =
-            Double(ledger.worstExcess(rho: 500_000)) / Double(conditions.limit.emissionInterval)
-            * Double(conditions.limit.unit)
+        var bucket = IdealBucket(ledger.terms, rho: 500_000)
+        for admission in ledger.admitted {
+            bucket.admit(.span(admission.span), from: admission.time, to: admission.time)
+        }
+        outcome.excess = bucket.worstLevel()?.excess ?? -Double(conditions.limit.burst)
         return outcome
     }
 

@@ -1,3 +1,5 @@
+import MillraceSimulator
+
 /// The results of a load. It calculates violations of the promise, the use of the limits, and pauses.
 struct LoadRecord {
     let streams: [Stream]
@@ -23,12 +25,13 @@ struct LoadRecord {
         for (i, stream) in streams.enumerated() {
             let admitted = outcomes.filter { $0.stream == i && $0.kind == .admitted }
             for (key, group) in Dictionary(grouping: admitted, by: \.key).sorted(by: { $0.key < $1.key }) {
-                let excess = PromiseChecker.worstExcess(
-                    observed: group.map { ($0.sent, $0.answered, stream.cost * stream.emissionInterval) },
-                    tolerance: stream.tolerance)
-                if excess > 2 {
-                    let tokens = Double(excess) / Double(stream.emissionInterval)
-                    found.append("\(stream.name) \(key): clients saw \(tokens) tokens too many")
+                var bucket = PromiseChecker.bucket(
+                    emissionInterval: stream.emissionInterval, tolerance: stream.tolerance)
+                for outcome in group {
+                    bucket.admit(.span(stream.cost * stream.emissionInterval), from: outcome.sent, to: outcome.answered)
+                }
+                if let excess = bucket.worstLevel()?.excess, excess > 0 {
+                    found.append("\(stream.name) \(key): clients saw \(excess) tokens too many")
                 }
             }
         }

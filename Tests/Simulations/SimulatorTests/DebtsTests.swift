@@ -19,6 +19,6 @@ import Testing
         cluster.run(for: seconds * second)
         cluster.request(0, rule: "llm", key: "k")
         cluster.run(for: second / 2)
-        #expect(debts.violations.count == (seconds < 3 ? 1 : 0))
+        #expect(cluster.verdict().count == (seconds < 3 ? 1 : 0))
     }
 }

@@ -4,6 +4,7 @@ import MillraceClient
 import MillraceCommandLineSupport
 import MillraceLimiterCore
 import MillraceServer
+import MillraceSimulator
 import MillraceSystemTime
 import Synchronization
 
@@ -119,7 +120,6 @@ struct BenchClientFleet {
         let local = all.count { time.contains($0.at) }
         for i in 1...3 { all += Self.read(folder.appendingPathComponent("decisions-\(i)").path) }
         let limit = all.first.map { ($0.interval, $0.tolerance) } ?? (1, 1)
-        all.sort { $0.at < $1.at }
         let elapsed = Double(time.upperBound - time.lowerBound) / 1e9
         let admitted = all.count { time.contains($0.at) }
         let possible = elapsed * 1e9 / Double(limit.0)
@@ -131,28 +131,15 @@ struct BenchClientFleet {
                 format: "  admitted %.0f/s, utilisation %.3f (target 0.97); %.0f %% decided by clients alone",
                 Double(admitted) / elapsed, Double(admitted) / possible, 100 * Double(local) / Double(max(1, admitted)))
         )
-        say("  over-admission: \(max(0, Self.worstExcess(all, tolerance: limit.1))) ns of virtual time (target 0)")
+        var bucket = IdealBucket(interval: Double(limit.0), burst: .span(limit.1), rho: 500_000)
+        for note in all { bucket.admit(.span(note.time), from: note.at.ns, to: note.at.ns) }
+        let excess: Double = max(0, bucket.worstLevel()?.excess ?? 0) * Double(limit.0)
+        say("  over-admission: \(Int64(excess.rounded(.up))) ns of virtual time (target 0)")
         let perNode = cpu.map { String(format: "%.3f", $0 / elapsed) }.joined(separator: ", ")
         say(
             String(format: "  messages between clients and nodes: %.0f/s", Double(messages) / elapsed)
                 + "; CPU of the nodes: \(perNode) of a core")
         say("  callers saw \(fleet.summary)")
-    }
-
-    /// How far the fullest window exceeds the promise, in nanoseconds of virtual time. `admissions` must be sorted by
-    /// time.
-    private static func worstExcess(_ admissions: [Note], tolerance: Int64) -> Int64 {
-        guard let first = admissions.first else { return 0 }
-        var (sum, least, worst): (Int64, Int64, Int64) = (0, .max, .min)
-        for admission in admissions {
-            let passed = admission.at - first.at
-            let stretched = passed + passed / 2_000 + 1
-            least = min(least, sum - stretched)
-            sum += admission.time
-            worst = max(worst, sum - stretched - least - tolerance)
-        }
-        // Rounding of the two stretched times.
-        return worst - 2
     }
 
     struct Note: Sendable {

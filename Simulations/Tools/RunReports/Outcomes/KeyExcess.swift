@@ -2,54 +2,48 @@ import MillraceLimiterCore
 import MillraceSimulator
 
 /// Finds the admissions of one key that were certainly over its limit, from what callers have seen.
-struct KeyExcess {
-    /// How much clocks may differ in rate, as a fraction.
-    private let rho: Double
-    /// The fastest of the key's rates, and the largest of its bursts. It may change plans at any time.
-    private let fastest: BucketTerms?
-    private let burst: Double
-    /// When its bucket is full again, and the latest time of any admission so far.
-    private var bucket: (tat: Double, latest: Int64)?
-    private let usedAtStart: OtherUsage.Tokens?
-    private var windows: WindowCounts
-    /// When the callers that have slots will finish.
-    private var workEnds: [Int64] = []
-
-    /// An admission whose time is less certain than this would hide the excess of others, so it is left out.
-    private static let longestDoubt: Int64 = 100_000_000
-
+enum KeyExcess {
+    /// The indexes of those requests. `quotas` has the quotas of the request at an index.
+    ///
     /// Charges do not count, since allowances from before them stay valid.
-    init(rates: [BucketTerms], _ conditions: Schedule.Conditions, beside other: OtherUsage) {
-        fastest = rates.max { $0.worth(of: 1) < $1.worth(of: 1) }
-        burst = rates.map { $0.worth(of: $0.tolerance) }.max() ?? 0
-        usedAtStart = other.ofRate
-        rho = Double(conditions.rho) / 1e9
-        windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsFree, beside: other)
-    }
-
-    /// Takes the next admission, in the order of their earliest possible times.
-    mutating func isOver(_ request: SeenRequest, rule: Rule, quotas: [Quota]) -> Bool {
-        if let end = request.workEnd {
-            workEnds.removeAll { $0 <= request.heard }
-            workEnds.append(end)
-            return end > request.heard && workEnds.count > rule.concurrency?.slots ?? 0
+    static func find(
+        in requests: [SeenRequest], rule: Rule, quotas: (Int) -> [Quota], _ conditions: Schedule.Conditions,
+        beside other: OtherUsage
+    ) -> [Int] {
+        let earliest: [Int64] = requests.map { $0.due?.lowerBound ?? $0.heard }
+        let admitted: [Int] = requests.indices.filter { requests[$0].outcome == .admitted }
+            .sorted { earliest[$0] < earliest[$1] }
+        let overRate: Set<Int> = overRate(admitted, of: requests, rho: conditions.rho, usedAtStart: other.ofRate)
+        var windows = WindowCounts(wallStart: conditions.wallStart, doubt: .countAsFree, beside: other)
+        // When the callers that have slots will finish.
+        var workEnds: [Int64] = []
+        return admitted.filter { index in
+            let request: SeenRequest = requests[index]
+            if let end = request.workEnd {
+                workEnds.removeAll { $0 <= request.heard }
+                workEnds.append(end)
+                return end > request.heard && workEnds.count > rule.concurrency?.slots ?? 0
+            }
+            guard !overRate.contains(index), windows.haveRoom(for: request, in: quotas(index)) else { return true }
+            windows.add(request, to: quotas(index)) { _ in true }
+            return false
         }
-        guard windows.haveRoom(for: request, in: quotas), takeFromBucket(request) else { return true }
-        windows.add(request, to: quotas) { _ in true }
-        return false
     }
 
-    private mutating func takeFromBucket(_ request: SeenRequest) -> Bool {
-        guard let rate = request.rate, let fastest, let due = request.due,
-            due.upperBound - due.lowerBound < KeyExcess.longestDoubt
-        else { return true }
-        func span(of tokens: Int64) -> Double { Double(tokens) / fastest.worth(of: 1) / (1 + rho) }
-        let start: OtherUsage.Tokens = usedAtStart ?? (0, 0)
-        var next = bucket ?? (tat: Double(start.time) + span(of: start.tokens), latest: 0)
-        next = (max(next.tat, Double(due.lowerBound)) + span(of: request.cost), max(next.latest, due.upperBound))
-        let tolerance: Double = burst / fastest.worth(of: 1) + rho * Double(rate.maximumWait)
-        guard next.tat - Double(next.latest) <= tolerance else { return false }
-        bucket = next
-        return true
+    /// The key may change plans at any time, so it has the fastest of their rates and the largest of their bursts.
+    private static func overRate(
+        _ admitted: [Int], of requests: [SeenRequest], rho: Int64, usedAtStart: OtherUsage.Tokens?
+    ) -> Set<Int> {
+        guard var bucket = IdealBucket(widestOf: requests.compactMap { $0.rate?.terms }, rho: rho) else { return [] }
+        if let used = usedAtStart { bucket.charge(.tokens(Double(used.tokens)), from: used.time, to: used.time) }
+        var entered: [Int] = []
+        for index in admitted {
+            let request: SeenRequest = requests[index]
+            guard request.rate != nil, request.workEnd == nil, let due = request.due else { continue }
+            let wait: Int64 = max(0, due.lowerBound - request.asked)
+            bucket.admit(.tokens(Double(request.cost)), from: due.lowerBound, to: due.upperBound, wait: wait)
+            entered.append(index)
+        }
+        return Set(bucket.admissionsOverLimit().map { entered[$0] })
     }
 }

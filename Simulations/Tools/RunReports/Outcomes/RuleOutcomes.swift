@@ -104,10 +104,8 @@ package struct RuleOutcomes: Sendable {
         func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
         var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
 
-        var excess = KeyExcess(rates: requests.compactMap { $0.rate?.terms }, conditions, beside: other)
-        let earliest: [Int64] = requests.map { $0.due?.lowerBound ?? $0.heard }
-        for i in requests.indices.sorted(by: { earliest[$0] < earliest[$1] }) where requests[i].outcome == .admitted {
-            if excess.isOver(requests[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .overLimit }
+        for i in KeyExcess.find(in: requests, rule: limits.rule, quotas: quotas, conditions, beside: other) {
+            found[i] = .overLimit
         }
         // A refusal comes after all admissions that may have caused it.
         var ideal = IdealKey(conditions, beside: other)
