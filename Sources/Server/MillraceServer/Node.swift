@@ -109,7 +109,7 @@ public final class Node: Service {
         self.diskClaim = diskClaim
         axesFile = AxesFile(folder: options.dataFolder, logger: logger)
         if let saved = axesFile.read() {
-            runtime.resume(from: saved, at: .afterOutage(), refills: options.outageRefill)
+            runtime.resume(from: saved, at: .afterOutage(by: options.wallClock), refills: options.outageRefill)
         }
         runtimeGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         driver = NodeDriver(
@@ -220,6 +220,7 @@ public final class Node: Service {
             if tls.files.authority != nil { peers.protection = MutualTLS(tls) }
             peers.prepareClientConnection = tls.prepare
         }
+        if let hardware = options.hardware { peers.protection = peers.protection.map(hardware.connections) }
         peers.clientBudget = budget
         peers.maximumClients = min(options.maximumClients, limits.clients)
         peers.maximumBufferedBytesPerClient = options.maximumBytesOfOneClient
@@ -304,8 +305,10 @@ extension Node {
         try RestoreMark.checkIsAbsent(in: options.dataFolder)
         // The log says to which cluster it belongs.
         let identity = DataIdentity(node: options.node, cluster: "")
-        do {
-            return try WriteAheadLog.open(directory: options.dataFolder, identity: identity) { notice in
+        do throws(WALError) {
+            let disk: FileDisk
+            do { disk = try FileDisk(path: options.dataFolder) } catch { throw .disk(error) }
+            return try WriteAheadLog.open(disk: options.hardware?.disk(disk) ?? disk, identity: identity) { notice in
                 logger.warning("log repaired", metadata: ["what": "\(notice)"])
             }
         } catch {

@@ -204,7 +204,7 @@ final class NodeDriver: @unchecked Sendable {
     func stop() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
         // The stored axes may be old, or from stamps that arrived late.
-        if !isStopped { save(runtime.savedAxes(atStop: .beforeOutage())) }
+        if !isStopped { save(runtime.savedAxes(atStop: .beforeOutage(by: wallClock))) }
         isStopped = true
         ticker.stop()
         gatheringTimer.take()?.cancel()
@@ -416,7 +416,7 @@ final class NodeDriver: @unchecked Sendable {
         if let snapshot = outputs.snapshot {
             if outputs.renewsFolder { wal.renew(with: snapshot) } else { wal.saveSnapshot(snapshot) }
         }
-        if outputs.savesAxes { save(runtime.savedAxes(at: .beforeOutage())) }
+        if outputs.savesAxes { save(runtime.savedAxes(at: .beforeOutage(by: wallClock))) }
         send(outputs.messages)
         sendToClients(outputs)
         for completion in outputs.completions {

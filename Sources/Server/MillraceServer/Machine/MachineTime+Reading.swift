@@ -7,14 +7,14 @@ import MillraceSystemTime
 
 extension MachineTime {
     /// The clocks, for axes that are about to be stored.
-    static func beforeOutage() -> MachineTime {
+    static func beforeOutage(by wallClock: WallClock) -> MachineTime {
         let clock: ClockTime = SystemClock.now()
-        return MachineTime(boot: thisBoot, clock: clock, wall: SystemClock.wall())
+        return MachineTime(boot: thisBoot, clock: clock, wall: wallClock.now)
     }
 
     /// The clocks, for axes that were just read.
-    static func afterOutage() -> MachineTime {
-        let wall: Int64 = SystemClock.wall()
+    static func afterOutage(by wallClock: WallClock) -> MachineTime {
+        let wall: Int64 = wallClock.now
         return MachineTime(boot: thisBoot, clock: SystemClock.now(), wall: wall)
     }
 

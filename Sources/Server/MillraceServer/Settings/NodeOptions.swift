@@ -77,6 +77,8 @@ public struct NodeOptions: Sendable {
     /// The memory for live keys, in bytes. The smallest value among the nodes counts for the whole cluster.
     public var keyMemory: Int = KeyMemory.standard()
     package var wallClock: WallClock = .ofMachine
+    /// Nil to use the disk and the network as they are. No setting leads here.
+    package var hardware: (any Hardware)?
     /// Which outages refill buckets.
     package var outageRefill: OutageRefill = .always
     /// Whether a stopping node first hands its ranges over. Otherwise a stop costs as much as a crash.
