@@ -252,7 +252,7 @@ let testTargets: [Target] = [
         nioEmbedded),
     tests("Frontends/FrontendFuzzTests", "MillraceHTTPFrontend", "MillraceRESPFrontend", "MillraceSimulator"),
     tests("Server/MillraceServerTests", "MillraceServer", nioEmbedded),
-    tests("Server/CommandTests", "millrace"),
+    tests("Server/CommandTests", "millrace", nioEmbedded),
     tests("Simulations/ModelTests", "MillraceModelRuns"),
     tests("Simulations/SimulatorTests", "MillraceRunReports", "MillraceWorkloadFiles"),
     tests("Simulations/StudiesTests", "MillraceElections", "MillraceStrategies"),

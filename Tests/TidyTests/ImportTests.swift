@@ -51,6 +51,18 @@ import Testing
         #expect(ours == ["Judge", "Operations", "LimiterCore", "Basics"])
     }
 
+    /// A node is hurt only through `NodeOptions.hardware`, and only the nodes of `millrace dev` have that.
+    @Test func faultsCannotReachANodeThatServes() {
+        let folder: String = "Sources/Server/millrace/Run/"
+        #expect(!Self.closure(of: "MillraceServer").contains("FaultFiles"))
+        let setters: [SourceFile] = SourceFile.ofProduct.filter { $0.lines.contains { $0.has(".hardware =") } }
+        #expect(setters.map(\.path) == [folder + "DevFaults/DevNode.swift"])
+        for file in SourceFile.ofProduct where !file.path.hasPrefix(folder + "Dev") {
+            let uses = ["FaultyCluster", "FaultyHardware", "FaultPlayer", "FaultBoard", "DevProcess"]
+            #expect(!file.lines.contains { uses.contains(where: $0.has) }, "\(file.path) uses the faults of dev")
+        }
+    }
+
     private static let client = closure(of: "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird")
 
     @Test func anApplicationBuildsOnlyWhatTheClientNeeds() {

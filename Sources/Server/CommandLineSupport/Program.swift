@@ -2,10 +2,11 @@ public import Foundation
 
 /// The path of another program of this package. It is in the same folder as the running one, in a build and after
 /// installation.
-public func program(_ name: String) -> URL {
-    let own = Bundle.main.executableURL ?? URL(filePath: programArguments[0])
-    return own.resolvingSymlinksInPath().deletingLastPathComponent().appending(path: name)
-}
+public func program(_ name: String) -> URL { ownProgram.deletingLastPathComponent().appending(path: name) }
+
+/// The path of the running program.
+public let ownProgram: URL =
+    (Bundle.main.executableURL ?? URL(filePath: programArguments[0])).resolvingSymlinksInPath()
 
 /// The name of the running program, and its arguments. On Linux, Swift finds none if a preloaded library has changed
 /// the environment.

@@ -37,7 +37,7 @@ struct Millrace: AsyncParsableCommand {
             KeyCommand.self, UsageCommand.self, NoticesCommand.self, JournalCommand.self, MemberCommand.self,
             ClockCommand.self, BackupCommand.self, RestoreCommand.self, CloseRestoreCommand.self, LogCommand.self,
             Check.self,
-            SecretCommand.self, TokenCommand.self, Bench.self, ClientLoad.self, Study.self,
+            SecretCommand.self, TokenCommand.self, Bench.self, ClientLoad.self, Study.self, DevNode.self,
         ])
 
     static func main() async {

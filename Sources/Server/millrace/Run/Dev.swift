@@ -3,16 +3,16 @@ import Foundation
 import Logging
 import MillraceBasics
 import MillraceCommandLineSupport
+import MillraceFaultFiles
 import MillraceLimiterCore
 import MillracePeerSecurity
 import MillraceRuleFiles
 import MillraceServer
-import ServiceLifecycle
 
-/// `millrace dev`: a whole cluster in one process, to try things out.
+/// `millrace dev`: a whole cluster on this machine, to try things out. Without faults, it is one process.
 struct Dev: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run a whole cluster in this process, with data in a temporary folder.",
+        abstract: "Run a whole cluster on this machine, with data in a temporary folder.",
         discussion: """
             Node i answers Redis clients on port 6380+i, HTTP on 8080+i, Envoy (gRPC) on 9080+i and embedded clients on \
             7200+i, all on 127.0.0.1; the nodes talk to each other on 7100+i. Ctrl-C stops it cleanly and removes the data.
@@ -22,10 +22,13 @@ struct Dev: AsyncParsableCommand {
 
               {"nodes":[{"clients":"127.0.0.1:40517","grpc":"127.0.0.1:35293",
                 "http":"127.0.0.1:44031","id":1,"resp":"127.0.0.1:38609"}]}
+
+            With --faults, each node is a process of its own. The times of the faults count from the moment when the \
+            cluster is up, and a further line says when each one begins and ends.
             """)
 
-    @Option(help: "How many nodes: 1, 3 or 5.")
-    var nodes = 3
+    @Option(help: "How many nodes: 1, 3 or 5. By default 3, or as many as the scenario of --faults has.")
+    var nodes: Int?
 
     @Option(
         help: ArgumentHelp(
@@ -41,6 +44,14 @@ struct Dev: AsyncParsableCommand {
             valueName: "2027-01-10"),
         transform: { try PretendedTime($0) })
     var date: PretendedTime?
+
+    @Option(
+        help: ArgumentHelp(
+            "Play the faults of this scenario on the nodes. Without --rules, start with its rules.", valueName: "file"))
+    var faults: String?
+
+    @Flag(help: ArgumentHelp("Play the faults that the clients' cluster() writes to the input.", visibility: .hidden))
+    var faultsFromInput: Bool = false
 
     @Flag(help: "Encrypt everything with TLS, with certificates for this run only.")
     var tls = false
@@ -61,8 +72,11 @@ struct Dev: AsyncParsableCommand {
     var endWithInput: Bool = false
 
     func validate() throws {
-        guard [1, 3, 5].contains(nodes) else {
+        if let nodes, ![1, 3, 5].contains(nodes) {
             throw ValidationError("--nodes \(nodes): a cluster has 1, 3 or 5 nodes (a majority must be able to agree)")
+        }
+        guard !faultsFromInput || faults == nil && !endWithInput else {
+            throw ValidationError("--faults-from-input needs the input for itself: omit --faults and --end-with-input")
         }
         guard !freePorts || portOffset == 0 else {
             throw ValidationError("--free-ports chooses all ports: omit --port-offset")
@@ -77,50 +91,51 @@ struct Dev: AsyncParsableCommand {
     func run() async throws {
         try await withExitCodes {
             setUpLogging(logLevel)
-            // A killed process leaves its folder behind, and a later one may get the same number.
-            let data = FileManager.default.temporaryDirectory.appendingPathComponent(
-                "millrace-dev-\(UUID().uuidString)")
-            defer { try? FileManager.default.removeItem(at: data) }
+            let scenario: DevScenario? = try faults.map { try DevScenario(path: $0, nodes: nodes) }
+            let folder = try DevFolder()
+            defer { folder.remove() }
             var ports = DevPorts(offset: freePorts ? nil : portOffset)
             defer { withExtendedLifetime(ports) {} }
-            let all: [NodeOptions] = try options(in: data, ports: &ports)
+            let cluster: DevCluster = try cluster(of: scenario, in: folder, ports: &ports)
+            let all: [NodeOptions] = try cluster.options()
             let text: String = try freePorts ? addresses(of: all) : welcome(all)
-            try await NodeProcess(nodes: all, endsWithTerminal: true) { [endWithInput] in
+            let whenReady: @Sendable () -> Void = { [endWithInput] in
                 say(text)
-                if endWithInput { Thread.detachNewThread { Dev.stopAtEndOfInput() } }
-            }.run()
+                if endWithInput { DevInput.follow(atEnd: { kill(getpid(), SIGTERM) }) }
+            }
+            guard let source: FaultPlayer.Source = faultsFromInput ? .input : scenario.map({ .file($0.faults) }) else {
+                return try await NodeProcess(nodes: all, endsWithTerminal: true, whenReady: whenReady).run()
+            }
+            // Otherwise each process would report the same mistake.
+            try all[0].validate()
+            let processes = try DevProcesses(of: cluster, savedIn: cluster.save(rules: all[0].rules))
+            try await FaultyCluster(cluster: cluster, processes: processes, faults: source, whenReady: whenReady) {
+                [freePorts] event, time in
+                say(try freePorts ? Dev.line(of: event.fields(at: time)) : event.text(at: time))
+            }.runUntilSignal()
         }
     }
 
-    private static func stopAtEndOfInput() {
-        while getchar() != EOF {}
-        kill(getpid(), SIGTERM)
+    private func cluster(of scenario: DevScenario?, in folder: DevFolder, ports: inout DevPorts) throws -> DevCluster {
+        let count: Int = scenario?.nodes ?? nodes ?? FaultPlan.defaultNodes
+        let files: TLSFiles? = try tls ? ThrowawayFiles(in: folder.url).files : nil
+        let clockFile: String = folder.path(of: "clock")
+        if let date { _ = try WallClock(keptIn: clockFile, startingAt: date.ns) }
+        return DevCluster(
+            folder: folder, ports: try (1...count).map { try ports.take(for: $0) },
+            trust: files.map { .tls(certificate: $0.certificate, key: $0.key, authority: $0.authority) }
+                ?? .secret(line: ClusterSecret.random().line),
+            rulesPaths: try rulesPaths(of: scenario, in: folder), watchesRules: watchRules,
+            clockFile: date == nil ? nil : clockFile, logLevel: logLevel)
     }
 
-    private func options(in data: URL, ports: inout DevPorts) throws -> [NodeOptions] {
-        let members: [Member] = try (1...nodes).map {
-            Member(id: UInt32($0), address: try ports.take(usually: 7100 + $0))
+    /// Those of `--rules`, or else a file with the scenario's rules or with a rule for the first request.
+    private func rulesPaths(of scenario: DevScenario?, in folder: DevFolder) throws -> [String] {
+        guard rules.isEmpty, !watchRules else { return rules }
+        guard let scenario, !scenario.rules.isEmpty else {
+            return [try folder.write("rules: [{name: demo, rate: 5/min}]\n", to: "demo.yaml")]
         }
-        let secret = ClusterSecret.random()
-        let certificate = try tls ? ThrowawayFiles(in: data).files : nil
-        let paths: [String] = try rules.isEmpty && !watchRules ? [writeDemoRule(in: data)] : rules
-        let wallClock: WallClock = date.map { WallClock(startingAt: $0.ns) } ?? .ofMachine
-        var read: RuleSet?
-        return try (1...nodes).map { id in
-            var options = try NodeOptions(
-                node: UInt32(id), members: members, dataFolder: data.appendingPathComponent("\(id)").path)
-            if let certificate { options.tls = certificate } else { options.secrets = [secret] }
-            options.http = try ports.take(usually: 8080 + id)
-            options.resp = try ports.take(usually: 6380 + id)
-            options.grpc = try ports.take(usually: 9080 + id)
-            options.clients = try ports.take(usually: 7200 + id)
-            (options.rulesPaths, options.watchesRules) = (paths, watchRules)
-            if read == nil { read = try options.readRules() }
-            options.rules = read
-            options.keyMemory = KeyMemory.standard(nodes: nodes)
-            options.wallClock = wallClock
-            return options
-        }
+        return [try folder.write(RuleFile.yaml(scenario.rules), to: "scenario.yaml")]
     }
 
     /// One line of JSON, for a program that has started this one.
@@ -133,21 +148,13 @@ struct Dev: AsyncParsableCommand {
             ]
         }
         if let authority: String = nodes[0].tls?.authority { json["tlsCa"] = authority }
+        return try Dev.line(of: json)
+    }
+
+    private static func line(of json: [String: Any]) throws -> String {
         let data: Data = try JSONSerialization.data(
             withJSONObject: json, options: [.sortedKeys, .withoutEscapingSlashes])
         return String(decoding: data, as: UTF8.self)
-    }
-
-    /// Writes a rule for the first request, and returns the file's path.
-    private func writeDemoRule(in folder: URL) throws -> String {
-        let file = folder.appendingPathComponent("demo.yaml")
-        do {
-            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-            try Data("rules: [{name: demo, rate: 5/min}]\n".utf8).write(to: file)
-        } catch {
-            throw StartFailure(.failed, "cannot write '\(file.path)': set TMPDIR to a folder that you can write to")
-        }
-        return file.path
     }
 
     /// The path and the body of a request that works with these rules, as arguments of `curl`.

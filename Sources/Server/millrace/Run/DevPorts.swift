@@ -15,14 +15,24 @@ struct DevPorts {
 
     init(offset: Int?) { self.offset = offset }
 
+    static func address(_ port: Int) -> Address { Address(host: host, port: port) }
+
+    /// Takes all ports of a node.
+    mutating func take(for node: Int) throws -> DevCluster.Ports {
+        DevCluster.Ports(
+            peers: try take(usually: 7100 + node).port, http: try take(usually: 8080 + node).port,
+            resp: try take(usually: 6380 + node).port, grpc: try take(usually: 9080 + node).port,
+            clients: try take(usually: 7200 + node).port)
+    }
+
     /// Throws if the port cannot be opened. A node's own error would advise an option that only `serve` has.
     mutating func take(usually usual: Int) throws -> Address {
-        let wanted = Address(host: Self.host, port: offset.map { usual + $0 } ?? 0)
+        let wanted = Self.address(offset.map { usual + $0 } ?? 0)
         let address = try SocketAddress(ipAddress: wanted.host, port: wanted.port)
         do {
             let port = try ReservedPort(address)
             reserved.append(port)
-            return Address(host: Self.host, port: port.number)
+            return Self.address(port.number)
         } catch {
             guard let offset else { throw StartFailure(.temporary, "cannot get a free port on \(Self.host): \(error)") }
             let isTaken: Bool = error.errnoCode == EADDRINUSE

@@ -5,9 +5,7 @@ import MillraceCommandLineSupport
 import MillraceServer
 import NIOCore
 import NIOPosix
-import ServiceLifecycle
 import Synchronization
-import UnixSignals
 
 /// Runs nodes until a signal or a failure ends the process.
 struct NodeProcess {
@@ -37,7 +35,7 @@ struct NodeProcess {
 
     func run() async throws {
         // From here on, SIGHUP does not end the process. Opening a log may take seconds.
-        let hangUps = await UnixSignalsSequence(trapping: .sighup)
+        let signals = await ProcessSignals(endsWithTerminal: endsWithTerminal)
         let logger = Logger(label: "millrace")
         let files = OpenFileLimit.raise() / nodes.count
         let group = MultiThreadedEventLoopGroup(numberOfThreads: Node.frontEndThreads)
@@ -54,36 +52,9 @@ struct NodeProcess {
                 _exit(failure.code.exitCode)
             }
         }
-        // Operators do not need the service group's own log messages.
-        var quiet = logger
-        quiet.logLevel = max(logger.logLevel, .error)
-        let reloads = Reloads(
-            hangUps: hangUps, nodes: running, endsWithTerminal: endsWithTerminal && isatty(STDOUT_FILENO) == 1)
-        try await ServiceGroup(
-            services: [reloads, NodeGroup(running)], gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet
-        ).run()
+        try await signals.run(NodeGroup(running)) { for node in running { node.reload() } }
         // Everything is closed. The threads end with the process.
         group.shutdownGracefully { _ in }
-    }
-}
-
-/// Lets the nodes reload their files after each SIGHUP.
-private struct Reloads: Service {
-    let hangUps: UnixSignalsSequence
-    let nodes: [Node]
-    /// Whether the output is a terminal, and the process should not outlive it.
-    let endsWithTerminal: Bool
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown {
-            for await _ in hangUps {
-                if endsWithTerminal, isatty(STDOUT_FILENO) == 0 {
-                    kill(getpid(), SIGTERM)
-                } else {
-                    for node in nodes { node.reload() }
-                }
-            }
-        }
     }
 }
 
