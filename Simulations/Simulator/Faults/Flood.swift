@@ -1,6 +1,6 @@
 /// More calls under one rule than a cluster can decide: the load of the profile `overload`.
-package struct Flood: Codable, Equatable, Sendable {
-    package enum Kind: String, Codable, Sendable { case meter, rate }
+package struct Flood: Equatable, Sendable {
+    package enum Kind: String, Sendable { case meter, rate }
 
     package var kind: Kind
     /// Its callers, as a multiple of those that just keep the cluster busy.

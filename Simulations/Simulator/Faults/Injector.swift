@@ -31,7 +31,9 @@ enum Injector {
         case .elected: cluster.atNext(.elected) { inject(fault, number, at: $1, $0, schedule) }
         case .voting: cluster.atNext(.voting) { inject(fault, number, at: $1, $0, schedule) }
         case .committing: cluster.atNext(.committing) { inject(fault, number, at: $1, $0, schedule) }
-        case .node, .leader, .writing, .owner:
+        case .group(let nodes, _) where !fault.kind.ignoresTarget:
+            for node in nodes { inject(fault, number, at: node, cluster, schedule) }
+        case .node, .group, .leader, .writing, .owner:
             inject(fault, number, at: target(fault.target, cluster, schedule), cluster, schedule)
         }
     }
@@ -39,8 +41,10 @@ enum Injector {
     private static func inject(
         _ fault: Fault, _ number: Int, at node: Int, _ cluster: SimulatedCluster, _ schedule: Schedule
     ) {
+        // A saved schedule leaves out the values that a fault ignores, so the hash must not depend on them.
         cluster.trace.note(
-            "fault", at: cluster.time, node: node, [("number", .int(Int64(number))), ("what", .text(fault.text))])
+            "fault", at: cluster.time, node: fault.kind.ignoresTarget ? 0 : node, [("number", .int(Int64(number)))],
+            details: [("what", .text(fault.text))])
         let isUp = cluster.nodes[node].process != nil && cluster.nodes[node].pausedUntil <= cluster.time
         switch fault.kind {
         case .crash: cluster.crash(node, restartingAfter: fault.duration, parts: Int(fault.amount))
@@ -51,7 +55,10 @@ enum Injector {
         case .pause: cluster.pause(node, for: fault.duration)
         case .isolate, .split, .oneWay: cut(links(of: fault, at: node, cluster), for: fault, cluster)
         case .cutFromLog: set(\.isCutFromLog, to: true, then: false, at: node, for: fault.duration, cluster)
-        case .slowLinks: set(\.extraDelay, to: fault.amount, then: 0, at: node, for: fault.duration, cluster)
+        case .loss: set(\.lossPermille, to: Int(fault.amount), then: 0, at: node, for: fault.duration, cluster)
+        case .slowLinks:
+            cluster.nodes[node].delayedWith = if case .group(let nodes, _) = fault.target { nodes } else { [] }
+            set(\.extraDelay, to: fault.amount, then: 0, at: node, for: fault.duration, cluster)
         case .slowDisk: set(\.extraSync, to: fault.amount, then: 0, at: node, for: fault.duration, cluster)
         case .stall: set(\.stall, to: fault.amount, then: 0, at: node, for: fault.duration, cluster)
         case .lag: set(\.lag, to: fault.amount, then: 0, at: node, for: fault.duration, cluster)
@@ -162,6 +169,7 @@ enum Injector {
     private static func target(_ target: Fault.Target, _ cluster: SimulatedCluster, _ schedule: Schedule) -> Int {
         switch target {
         case .node(let i): return i % cluster.nodes.count
+        case .group(let nodes, _): return nodes[0]
         case .leader: return cluster.leader ?? 0
         case .voting, .elected, .committing: return cluster.leader ?? 0
         case .writing: return cluster.living.first { cluster.nodes[$0].disk.isBusy } ?? cluster.leader ?? 0
@@ -376,7 +384,7 @@ enum Injector {
 
     /// A rule of the workload, changed as the fault specifies; nil if that is not a valid rule.
     private static func changedRule(_ fault: Fault, _ schedule: Schedule) -> Rule? {
-        let change = fault.alteration ?? Fault.Alteration()
+        let change = fault.alteration ?? Fault.Alteration(rule: 0)
         guard var terms = schedule.workload.rules.dropFirst(change.rule).first,
             let period = Int64(exactly: Int128(terms.period) * 1_000 / Int128(max(1, change.rate))),
             let burst = Int64(exactly: max(1, Int128(terms.burst) * Int128(fault.amount) / 1_000)),

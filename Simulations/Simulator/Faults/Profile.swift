@@ -217,8 +217,7 @@ package enum Profile: String, CaseIterable, Sendable {
             let maximum: Int64 = self == .raft ? 150_000_000 : 1_200_000_000
             at += draws.within(maximum / 60...maximum, .schedule)
         }
-        let onDisk: [Fault.Kind] = [.rot, .misdirect, .fullDisk, .lie]
-        conditions.logsInFiles = faults.contains { onDisk.contains($0.kind) } || isWild && chance(300)
+        conditions.logsInFiles = faults.contains(where: \.kind.needsFiles) || isWild && chance(300)
         if self == .clients || self == .all && chance(150) {
             conditions.clients = [4, 20, self == .clients ? 100 : 8][draws.below(3, .schedule)]
         }
@@ -316,7 +315,7 @@ package enum Profile: String, CaseIterable, Sendable {
         case .slowLinks:
             duration = draws.within(200 * ms...3_000 * ms, .schedule)
             amount = draws.within(ms...200 * ms, .schedule)
-        case .storm:
+        case .storm, .loss:
             duration = draws.within(200 * ms...2_000 * ms, .schedule)
             amount = draws.within(50...500, .schedule)
         case .slowDisk:

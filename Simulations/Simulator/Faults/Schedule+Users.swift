@@ -1,3 +1,12 @@
+extension Schedule.Conditions {
+    /// A calm local network, and the default configuration of real nodes.
+    package static let ofUsers: Schedule.Conditions = {
+        var conditions = Schedule.Conditions()
+        (conditions.tableCapacity, conditions.wallSkew) = (262_144, 0)
+        return conditions
+    }()
+}
+
 extension Schedule {
     /// The same faults for a user's own workload, with nothing else that would change its results: no other callers, no
     /// changes of its rules, and the default configuration instead of one that is made to find bugs.
@@ -5,8 +14,7 @@ extension Schedule {
         var schedule: Schedule = self
         schedule.faults.removeAll { [.changeRule, .replaceRule, .forge].contains($0.kind) }
         if profile == Profile.calm.rawValue { schedule.faults = [] }
-        schedule.conditions = Conditions()
-        (schedule.conditions.tableCapacity, schedule.conditions.wallSkew) = (262_144, 0)
+        schedule.conditions = .ofUsers
         schedule.conditions.logsInFiles = conditions.logsInFiles
         if profile == Profile.clients.rawValue { schedule.conditions.clients = conditions.clients }
         for i in schedule.faults.indices where schedule.faults[i].kind == .drift {

@@ -1,5 +1,3 @@
-import Foundation
-import MillraceBasics
 import MillraceClusterState
 package import MillraceLimiterCore
 import MillraceNodeRuntime
@@ -7,15 +5,12 @@ import MillraceNodeRuntime
 extension Workload.RuleTerms {
     /// Any rule that a node takes.
     package init(_ rule: Rule) {
-        self.init(rule.name, rule.limit.tokens, per: rule.limit.period, burst: rule.limit.burst)
-        var writer = ByteWriter()
-        writer.write(rule)
-        encoded = Data(writer.bytes).base64EncodedString()
-    }
-
-    static func rule(decoding text: String) throws -> Rule {
-        var reader = ByteReader(Array(Data(base64Encoded: text) ?? Data()))
-        return try reader.readRule()
+        self.init(
+            rule.name, rule.limit.tokens, per: rule.limit.period, burst: rule.limit.burst, delay: rule.maximumWait,
+            isExact: rule.exact)
+        onIsolation = rule.onIsolation.name
+        reserveForCritical = rule.reserveForCritical > 0 ? rule.reserveForCritical : nil
+        if (try? self.rule()) != rule { whole = rule }
     }
 }
 

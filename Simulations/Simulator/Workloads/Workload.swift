@@ -1,9 +1,9 @@
 package import MillraceLimiterCore
 
 /// Rules, and the requests for their keys.
-package struct Workload: Codable, Equatable, Sendable {
-    /// A rule in a form that can be saved with a schedule.
-    package struct RuleTerms: Codable, Equatable, Sendable {
+package struct Workload: Equatable, Sendable {
+    /// A rule in a form that faults can change.
+    package struct RuleTerms: Equatable, Sendable {
         package var name: String
         package var tokens: Int64
         /// Nanoseconds.
@@ -14,10 +14,10 @@ package struct Workload: Codable, Equatable, Sendable {
         package var isExact: Bool
         /// `deny`, `share` or `allow`.
         package var onIsolation = "deny"
-        /// In percent of the burst. It is nil if nothing is reserved, and in old schedules.
+        /// In percent of the burst. It is nil if nothing is reserved.
         package var reserveForCritical: Int?
-        /// A user's whole rule as the log stores it, in Base64. It takes the place of the other fields.
-        var encoded: String?
+        /// A user's rule that has more than these fields. They still take the place of its own.
+        var whole: Rule?
 
         package init(
             _ name: String, _ tokens: Int64, per period: Int64 = 1_000_000_000, burst: Int64, delay: Int64 = 0,
@@ -44,8 +44,12 @@ package struct Workload: Codable, Equatable, Sendable {
         }
 
         package func rule() throws -> Rule {
-            if let encoded { return try RuleTerms.rule(decoding: encoded) }
+            if let whole, !whole.limitsRate { return whole }
             let limit = try Limit(tokens: tokens, per: period, burst: burst)
+            if var rule = whole {
+                (rule.limit, rule.onLimit, rule.exact) = (limit, delay > 0 ? .delay(delay) : .reject, isExact)
+                return try rule.reserving(percentForCritical: reserveForCritical ?? 0)
+            }
             // Loans are where faults can do harm. Probes measure what users get by default.
             let lends: Bool = BucketTerms(limit).hasRareTokens && !isExact && !name.hasPrefix("probe-")
             return try Rule(
@@ -64,8 +68,8 @@ package struct Workload: Codable, Equatable, Sendable {
         }
     }
 
-    package struct Load: Codable, Equatable, Sendable {
-        package enum Pattern: Codable, Equatable, Sendable {
+    package struct Load: Equatable, Sendable {
+        package enum Pattern: Equatable, Sendable {
             /// At random intervals.
             case steady
             /// Bursts of requests, with idle time between them.

@@ -1,6 +1,6 @@
 /// One fault, represented as data so that it can be saved, left out and replayed.
-package struct Fault: Codable, Equatable, Sendable {
-    package enum Kind: String, Codable, CaseIterable, Sendable {
+package struct Fault: Equatable, Sendable {
+    package enum Kind: String, CaseIterable, Sendable {
         /// The process dies at any moment and restarts after `duration`. The first `amount` parts of its unfinished
         /// write are on the disk.
         case crash
@@ -86,11 +86,23 @@ package struct Fault: Codable, Equatable, Sendable {
         case replaceRule
         /// For `duration`, the node's messages leave `amount` nanoseconds after the clock was read.
         case stall
+        /// For `duration`, `amount` in a thousand of the messages between the node and the others are lost.
+        case loss
+
+        /// Whether it has an effect only if the production log writes files.
+        package var needsFiles: Bool { [.rot, .misdirect, .fullDisk, .lie].contains(self) }
+
+        /// Whether it happens once to the whole cluster, whatever its target is.
+        var ignoresTarget: Bool {
+            [.crashEverybody, .stopEverybody, .split, .storm, .clientCrash, .clientPause].contains(self)
+        }
     }
 
     /// The node that the fault affects.
-    package enum Target: Codable, Equatable, Sendable {
+    package enum Target: Equatable, Sendable {
         case node(Int)
+        /// Each of these nodes. A scenario may have named them as a zone.
+        case group([Int], zone: String?)
         case leader
         /// The owner of the first key of this load.
         case owner(load: Int)
@@ -105,9 +117,9 @@ package struct Fault: Codable, Equatable, Sendable {
     }
 
     /// What a change of a rule alters besides the burst.
-    package struct Alteration: Codable, Equatable, Sendable {
+    package struct Alteration: Equatable, Sendable {
         /// The rule's index in the workload.
-        package var rule = 0
+        package var rule: Int
         /// The rate, in thousandths of the original.
         package var rate: Int64 = 1_000
         package var togglesExact = false
@@ -116,6 +128,8 @@ package struct Fault: Codable, Equatable, Sendable {
         package var delay: Int64?
         /// Whether only the rule's first key gets the new burst and rate, as an override.
         package var isOverride = false
+
+        package init(rule: Int) { self.rule = rule }
     }
 
     /// Nanoseconds after the cluster has formed.
@@ -140,6 +154,7 @@ package struct Fault: Codable, Equatable, Sendable {
         let whom =
             switch target {
             case .node(let i): "node \(i + 1)"
+            case .group(let nodes, let zone): zone.map { "zone \($0)" } ?? "nodes \(nodes.map { $0 + 1 })"
             case .leader: "the leader"
             case .owner(let load): "the owner of load \(load)"
             case .writing: "whoever writes"

@@ -1,6 +1,6 @@
 extension Schedule {
     /// The conditions of a whole run: the network, the clocks, and the cluster's configuration.
-    package struct Conditions: Codable, Equatable, Sendable {
+    package struct Conditions: Equatable, Sendable {
         package var lossPermille = 0
         package var duplicatePermille = 0
         package var latePermille = 0

@@ -4,11 +4,7 @@
 /// The target of a fault may be a role, such as "the leader" or "whoever writes". So a schedule stays effective while
 /// it is shrunk, and rare moments become likely: a crash between a write and its sync is a hundred times more frequent
 /// with "whoever writes" than by chance.
-package struct Schedule: Codable, Equatable, Sendable {
-    /// The version of this format. Schedules of other versions are refused.
-    package static let version = 1
-
-    package var version = Schedule.version
+package struct Schedule: Equatable, Sendable {
     package var seed: UInt64
     package var profile: String
     package var nodes: Int

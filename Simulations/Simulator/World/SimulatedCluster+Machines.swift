@@ -244,6 +244,7 @@ extension SimulatedCluster {
             node.extraDelay = 0
             node.extraSync = 0
             node.stall = 0
+            node.lossPermille = 0
         }
         trace.note("heal", at: time)
     }

@@ -10,14 +10,16 @@ extension SimulatedCluster {
         nodes[i].countMessage(isCoordination: isCoordination)
         eavesdropper?(self, message, i, j)
         let link = network.link(from: i, to: j)
-        var copies = draws.chance(permille: network.lossPermille, .loss, link) ? 0 : 1
+        let loss: Int = network.lossPermille + max(nodes[i].lossPermille, nodes[j].lossPermille)
+        var copies = draws.chance(permille: loss, .loss, link) ? 0 : 1
         if draws.chance(permille: network.duplicatePermille, .duplication, link) { copies += 1 }
         for _ in 0..<copies {
             var delay = draws.within(options.delay, .delay, link)
             if draws.chance(permille: network.latePermille, .lateness, link) {
                 delay *= draws.within(1...50, .lateness, link)
             }
-            delay += nodes[i].extraDelay + nodes[j].extraDelay
+            delay += nodes[i].extraDelay
+            if nodes[j].extraDelay > 0, !nodes[j].delayedWith.contains(i) { delay += nodes[j].extraDelay }
             if nodes[i].lag > 0, draws.chance(permille: 300, .lateness, 1_000 + link) { delay += nodes[i].lag }
             lastArrival = max(lastArrival, time + delay)
             push(.message(Delivery(message, from: NodeID(UInt32(i + 1)), to: j)), at: time + delay)

@@ -60,6 +60,10 @@ package final class SimulatedNode {
     @exclusivity(unchecked) package var isCutFromLog = false
     /// Additional delay of all its messages, in both directions.
     @exclusivity(unchecked) var extraDelay: Int64 = 0
+    /// The nodes that have that delay from the same fault. A message between two of them is delayed once.
+    var delayedWith: [Int] = []
+    /// How many in a thousand of its messages are lost, in both directions.
+    @exclusivity(unchecked) var lossPermille: Int = 0
     /// Additional delay of three in ten of the messages that it sends.
     @exclusivity(unchecked) var lag: Int64 = 0
     /// Additional time for each write.

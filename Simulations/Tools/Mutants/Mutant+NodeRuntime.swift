@@ -24,7 +24,7 @@ extension Mutant {
             .remove(
                 "repairs.append(.rewrite(start, stop.unproven))",
                 in: "Sources/Platform/WriteAheadLog/Recovery/LogRecovery.swift"),
-            regression: "power-fails-after-a-failed-sync.json"),
+            regression: "power-fails-after-a-failed-sync.yaml"),
         Mutant(
             "node.majority-forms",
             "A new cluster forms when a majority of the listed disks is empty, beside those that are full (decision 16).",

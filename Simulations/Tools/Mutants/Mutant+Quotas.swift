@@ -57,7 +57,7 @@ extension Mutant {
             "quotas.opens-while-lent",
             "After the wall clocks have jumped, a window opens while allowances of the last one are in use.",
             .expression("true", becomes: "false", within: "waitsForLoans = true", in: survey),
-            regression: "wall-clocks-jump-while-lent.json"),
+            regression: "wall-clocks-jump-while-lent.yaml"),
         Mutant(
             "quotas.outlives-window",
             "An allowance lives as long at the end of a window as at its beginning.",
@@ -70,17 +70,17 @@ extension Mutant {
             "A holder counts the life of an allowance from the answer, and not from its question.",
             .expression(
                 "asked.since", becomes: "now", within: "let until: ClockTime = asked.since + answer.life",
-                in: accountLoans), regression: "late-allowance-of-a-quota.json"),
+                in: accountLoans), regression: "late-allowance-of-a-quota.yaml"),
         Mutant(
             "quotas.allowance-never-ends",
             "A holder spends an allowance until it has the next one.",
             .expression("now < until", becomes: "true", in: accountAllowances),
-            regression: "isolated-holder-of-a-quota.json"),
+            regression: "isolated-holder-of-a-quota.yaml"),
         Mutant(
             "quotas.distrust-keeps-allowances",
             "The allowances of accounts stay although the clock is no longer trusted.",
             .remove("accounts.expireAll()", in: "Sources/Core/LimiterCore/Table/AllowanceTable.swift"),
-            regression: "suspended-holder-of-a-quota.json"),
+            regression: "suspended-holder-of-a-quota.yaml"),
     ]
 
     // MARK: - Changes of keys
@@ -118,7 +118,7 @@ extension Mutant {
             "quotas.unheard-allowance-kept",
             "A node keeps the allowance of a client that has disconnected.",
             .expression("clients.hasLeft(ClientID(id))", becomes: "id == 0 && id != 0", in: runtime),
-            regression: "allowance-for-a-client-that-has-gone.json"),
+            regression: "allowance-for-a-client-that-has-gone.yaml"),
         Mutant(
             "quotas.lends-by-limit",
             "An allowance is an eighth of what is left, whatever its holder has spent.",

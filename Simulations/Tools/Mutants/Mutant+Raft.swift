@@ -214,7 +214,7 @@ extension Mutant {
             "raft.promotes-stand-ins",
             "An empty folder becomes a voter although the volume that it stood in for is back.",
             .expression("oldDiskIsBack(of: progress[position])", becomes: "false", in: members),
-            regression: "remounted-volume-loses-its-vote.json"),
+            regression: "remounted-volume-loses-its-vote.yaml"),
         Mutant(
             "raft.overlapping-steps",
             "The next step of a change begins before the one before is committed (paper, section 6).",

@@ -27,6 +27,7 @@ extension Fault {
         case .slowLinks: return "messages to and from \(who) take \(delay) longer, for \(time)"
         case .lag: return "some messages of \(who) are \(delay) late, for \(time)"
         case .stall: return "\(who) sends its messages \(delay) late, for \(time)"
+        case .loss: return "\(amount / 10) % of the messages between \(who) and the others are lost, for \(time)"
         case .storm: return "\(amount / 10) % of all messages are lost, and as many repeated or late, for \(time)"
         case .slowDisk: return "writes of \(who) take \(delay) longer, for \(time)"
         case .failedSync: return "a write fails, so \(who) ends, and stays down for \(time)"

@@ -205,10 +205,10 @@ struct LoadReader {
                 reader.report(node.position, "\(path): '\(missing)' is missing: write {from: 1, to: 5}")
             }
             let from = fields["from"].flatMap {
-                reader.integer($0, path: path, name: "from", range: 1...RuleFile.maximumTokens)
+                reader.integer($0, path: path, name: "from", range: 1...reader.maximumBurst)
             }
             let to = fields["to"].flatMap {
-                reader.integer($0, path: path, name: "to", range: 1...RuleFile.maximumTokens)
+                reader.integer($0, path: path, name: "to", range: 1...reader.maximumBurst)
             }
             guard let from, let to else { return nil }
             guard from <= to else {
@@ -217,7 +217,7 @@ struct LoadReader {
             }
             range = from...to
         } else if case .bare = node.content {
-            guard let cost = reader.integer(node, path: path, name: "cost", range: 1...RuleFile.maximumTokens) else {
+            guard let cost = reader.integer(node, path: path, name: "cost", range: 1...reader.maximumBurst) else {
                 return nil
             }
             range = cost...cost

@@ -1,46 +1,63 @@
+package import MillraceFaultFiles
 package import MillraceLimiterCore
 package import MillraceRuleFiles
+package import MillraceSimulator
 
-/// The problems in a workload file, each with file, line and column. It lists up to 20 and counts the rest.
+/// The problems in a scenario, each with file, line and column. It lists up to 20 and counts the rest.
 package typealias ScenarioProblems = RuleFileError
 
-/// The load of a simulated cluster, as written by a user: its size, its rules and its requests.
+/// A simulated cluster with its rules, its load and its faults, as a user or `--save` wrote it.
 ///
 /// ```yaml
 /// nodes: 3
 /// seconds: 20
-/// profile: all
 /// rules:
-///   - name: api
-///     rate: {tokens: 100, per: 1s}
-///     burst: 200
+///   - {name: api, rate: 100/s}
 /// load:
-///   - rule: api
-///     keys: 10
-///     perSecond: 300
+///   - {rule: api, keys: 10, perSecond: 300}
+/// faults:
+///   - {at: 5s, for: 10s, crash: leader}
 /// ```
 package struct Scenario: Sendable, Equatable {
     /// 3 or 5.
     package var nodes: Int
-    /// How long faults go on, in seconds.
-    package var seconds: Int
-    /// The faults' profile, one of ``profiles``, or nil if the file leaves it to the command line.
+    /// How long faults go on, in nanoseconds.
+    package var duration: Int64
+    /// The profile of its storm, or nil if the file leaves that to the command line. In a saved schedule, the profile
+    /// that has drawn its faults.
     package var profile: String?
-    /// At least one rule, in file order.
+    /// The rules in file order.
     package var rules: [Rule]
-    /// At least one load, in file order. Each names one of the rules.
+    /// The loads in file order. Each names one of the rules.
     package var loads: [Load]
+    /// Exactly the faults of a run; nil for a storm.
+    package var faults: [PlannedFault]?
+    package var seed: UInt64?
+    package var conditions: Schedule.Conditions = .ofUsers
 
-    package init(nodes: Int = 3, seconds: Int = 20, profile: String? = nil, rules: [Rule], loads: [Load]) {
+    package init(
+        nodes: Int = FaultPlan.defaultNodes, seconds: Int = 20, profile: String? = nil, rules: [Rule], loads: [Load]
+    ) {
         self.nodes = nodes
-        self.seconds = seconds
+        duration = Int64(seconds) * Scenario.second
         self.profile = profile
         self.rules = rules
         self.loads = loads
     }
 
-    /// The maximum size of a file, in bytes.
-    package static let maximumBytes = 1 << 20
+    /// Whether a profile has drawn its faults. Those may overlap, and last beyond the end.
+    var isSaved: Bool { faults != nil && profile != nil }
+
+    /// The seconds until the faults are over, rounded up. A pause cannot be cut short.
+    var secondsOfLoad: Int {
+        let pauses: [PlannedFault] = isSaved ? faults?.filter { $0.kind == .pause || $0.kind == .suspend } ?? [] : []
+        let end: Int64 = pauses.reduce(duration) { max($0, $1.at + ($1.duration ?? 0)) }
+        return Int((end + Scenario.second - 1) / Scenario.second)
+    }
+
+    static let second: Int64 = 1_000_000_000
+    /// The profile of a schedule that has exactly the faults that a user wrote.
+    package static let exactProfile: String = "scenario"
     /// The maximum number of entries in `load`.
     package static let maximumLoads = 1000
     /// The maximum number of keys in all loads together.
@@ -60,30 +77,13 @@ package struct Scenario: Sendable, Equatable {
     /// The valid values of `profile`.
     package static let profiles = ["calm", "lossy", "split", "disk", "clock", "all"]
 
-    /// Reads the text of a workload file. `file` is its name in error messages.
+    /// Reads a scenario. `file` is its name in messages. `nodes` and `seconds` take the place of the file's values.
     ///
     /// The error lists all problems, not just the first.
-    package static func read(_ text: String, file: String) throws(ScenarioProblems) -> Scenario {
-        func malformed(_ position: Position, _ message: String) -> ScenarioProblems {
-            ScenarioProblems(
-                problems: [.init(file: file, line: position.line, column: position.column, message: message)],
-                isMalformed: true)
-        }
-        guard text.utf8.count <= maximumBytes else {
-            throw malformed(
-                .start,
-                "the text has \(text.utf8.count) bytes, and the maximum is \(maximumBytes): shorten it")
-        }
-        let root: Document?
-        do throws(DocumentError) {
-            root = try YAMLDocument.read(text)
-        } catch {
-            throw malformed(error.position, error.message)
-        }
-        guard let root else {
-            throw malformed(
-                .start, "the file is empty: expected 'rules:' with a list of rules and 'load:' with one of loads")
-        }
-        return try ScenarioReader.read(root, file: file)
+    package static func read(
+        _ text: String, file: String, nodes: Int? = nil, seconds: Int? = nil
+    ) throws(ScenarioProblems) -> Scenario {
+        let root: Document = try FaultPlan.document(of: TextFile(name: file, text: text))
+        return try ScenarioReader.read(root, file: file, nodes: nodes, seconds: seconds)
     }
 }

@@ -1,78 +1,120 @@
+import MillraceFaultFiles
 import MillraceLimiterCore
 import MillraceRuleFiles
+import MillraceSimulator
 
-/// Turns a document into a workload and collects all problems. It reads the values of fields in the same way as rules
+/// Turns a document into a scenario and collects all problems. It reads the values of fields in the same way as rules
 /// files.
 struct ScenarioReader {
-    private static let fields = ["nodes", "seconds", "profile", "rules", "load"]
-
     private var reader: RuleReader
     private let root: Document
-    /// The rules that could be read, by name.
-    private var rules: [String: Rule] = [:]
-    /// The names of all rules in the file, including those with problems.
-    private var names: [String] = []
+    private let fields: [String: Document]
 
-    static func read(_ root: Document, file: String) throws(ScenarioProblems) -> Scenario {
-        var reader = ScenarioReader(reader: RuleReader(file: file), root: root)
-        let workload = reader.workload()
-        if let error = reader.reader.error { throw error }
-        guard let workload else { preconditionFailure("a workload without a problem was not read") }
-        return workload
-    }
-
-    private init(reader: RuleReader, root: Document) {
-        self.reader = reader
-        self.root = root
-    }
-
-    private mutating func workload() -> Scenario? {
-        guard let fields = reader.fields(of: root, path: "the file", known: ScenarioReader.fields) else { return nil }
-        let nodes = fields["nodes"].map { self.nodes($0) } ?? 3
-        let seconds =
-            fields["seconds"].map {
-                reader.integer($0, path: "the file", name: "seconds", range: 1...Scenario.maximumSeconds)
-            } ?? 20
-        var profile: String?
-        if let node = fields["profile"] {
-            profile = reader.word(node, name: "profile", path: "the file", of: Scenario.profiles)
+    static func read(_ root: Document, file: String, nodes: Int?, seconds: Int?) throws(ScenarioProblems) -> Scenario {
+        var reader = RuleReader(file: file)
+        guard let fields = reader.fields(of: root, path: "the file", known: FaultPlan.fields) else {
+            throw reader.error!
         }
-        let rules = rules(fields["rules"])
-        var loadReader = LoadReader(
-            reader: reader, root: root.position, rules: self.rules, names: names, nodes: nodes ?? 5)
-        let loads = loadReader.loads(fields["load"])
-        if let loads, let seconds { loadReader.check(loads, seconds: Int(seconds)) }
-        reader = loadReader.reader
-        guard let nodes, let seconds, let loads else { return nil }
-        return Scenario(
-            nodes: nodes, seconds: Int(seconds), profile: profile, rules: rules, loads: loads.map(\.load))
+        var scenarioReader = ScenarioReader(reader: reader, root: root, fields: fields)
+        let scenario: Scenario = scenarioReader.scenario(nodes: nodes, seconds: seconds)
+        if let error = scenarioReader.reader.error { throw error }
+        return scenario
     }
 
-    private mutating func nodes(_ node: Document) -> Int? {
-        if case .bare("3") = node.content { return 3 }
-        if case .bare("5") = node.content { return 5 }
+    /// The scenario, without the parts that have problems.
+    private mutating func scenario(nodes: Int?, seconds: Int?) -> Scenario {
+        var scenario = Scenario(rules: [], loads: [])
+        let writtenNodes: Int? = fields["nodes"].map { self.nodes($0) }
+        scenario.nodes = nodes ?? writtenNodes ?? scenario.nodes
+        let writtenTime: Int64?? = fields["seconds"].map { duration($0) }
+        let time: Int64? = seconds.map { Int64($0) * Scenario.second } ?? writtenTime ?? scenario.duration
+        scenario.duration = time ?? Scenario.maximumSeconds * Scenario.second
+        scenario.seed = fields["seed"].flatMap { seed($0) }
+        scenario.faults =
+            FaultPlan(fields.filter { $0.key != "nodes" }, nodes: scenario.nodes, reader: &reader).faults
+        scenario.profile = fields["profile"].flatMap { profile($0, of: scenario) }
+        if scenario.isSaved { reader.maximumBurst = .max }
+        if let node = fields["conditions"] { conditions(node, of: &scenario) }
+        // A flood brings its own rules and load.
+        if scenario.conditions.flood == nil {
+            scenario.rules = rules(fields["rules"])
+            scenario.loads = loads(of: scenario, checksTotals: time != nil)
+        }
+        FaultCheck(scenario, ruleNames: ruleNames, loads: fields["load"]?.items.count ?? 0).run(&reader)
+        return scenario
+    }
+
+    private mutating func nodes(_ node: Document) -> Int {
+        if case .bare(let word) = node.content, let count = [3, 5].first(where: { Double($0) == Double(word) }) {
+            return count
+        }
         reader.report(node.position, "the file: field 'nodes': found \(node.summary); expected 3 or 5")
+        return 5
+    }
+
+    /// The field `seconds`, in nanoseconds. A storm needs whole seconds.
+    private mutating func duration(_ node: Document) -> Int64? {
+        let range: ClosedRange<Int64> = 1...Scenario.maximumSeconds
+        if fields["faults"] != nil, case .bare(let word) = node.content, word.contains("."),
+            let time = DecimalText(word), time.unit.isEmpty, let time = time.times(Scenario.second),
+            (Scenario.second...range.upperBound * Scenario.second).contains(time)
+        {
+            return time
+        }
+        return reader.integer(node, path: "the file", name: "seconds", range: range).map { $0 * Scenario.second }
+    }
+
+    private mutating func seed(_ node: Document) -> UInt64? {
+        if let seed = node.scalar.flatMap({ UInt64($0) }) { return seed }
+        reader.report(
+            node.position,
+            "the file: field 'seed': found \(node.summary); expected a whole number from 0 to \(UInt64.max)")
         return nil
     }
 
-    // MARK: Rules
+    private mutating func profile(_ node: Document, of scenario: Scenario) -> String? {
+        guard scenario.faults == nil || fields["seed"] != nil else {
+            reader.report(node.position, "the file: field 'profile' chooses random faults: omit it, or omit 'faults'")
+            return nil
+        }
+        let words: [String] = scenario.faults == nil ? Scenario.profiles : Profile.allCases.map(\.rawValue)
+        return reader.word(node, name: "profile", path: "the file", of: words)
+    }
+
+    private mutating func conditions(_ node: Document, of scenario: inout Scenario) {
+        guard scenario.faults != nil else {
+            return reader.report(
+                node.position, "the file: field 'conditions' needs 'faults': write faults: [] for none")
+        }
+        scenario.conditions = ConditionFields.read(node, nodes: scenario.nodes, reader: &reader)
+        if scenario.conditions.flood != nil, let other = fields["rules"] ?? fields["load"] {
+            reader.report(other.position, "the file: a flood brings its own rules and load: omit 'rules' and 'load'")
+        }
+    }
+
+    // MARK: Rules and loads
 
     private mutating func rules(_ node: Document?) -> [Rule] {
         // What the reader of rules files expects: a file with rules and nothing else.
         let entries = node.map { [Document.Entry(key: "rules", position: $0.position, value: $0)] } ?? []
-        let rules = reader.rules(of: Document(content: .map(entries), position: root.position))
-        for rule in rules { self.rules[rule.name] = rule }
-        guard let node, case .list(let items) = node.content else { return rules }
-        if items.isEmpty {
+        if let node, case .list(let items) = node.content, items.isEmpty {
             reader.report(
                 node.position, "field 'rules': found an empty list; expected at least one rule to put load on")
         }
-        for item in items {
-            guard case .map(let entries) = item.content, let entry = entries.first(where: { $0.key == "name" }),
-                let name = reader.text(entry.value)
-            else { continue }
-            names.append(name)
-        }
-        return rules
+        return reader.rules(of: Document(content: .map(entries), position: root.position))
+    }
+
+    /// The names of all rules in the file, including those with problems.
+    private var ruleNames: [String] { fields["rules"]?.items.compactMap { $0["name"]?.scalar } ?? [] }
+
+    private mutating func loads(of scenario: Scenario, checksTotals: Bool) -> [Load] {
+        var loadReader = LoadReader(
+            reader: reader, root: root.position,
+            rules: Dictionary(scenario.rules.map { ($0.name, $0) }) { first, _ in first }, names: ruleNames,
+            nodes: scenario.nodes)
+        defer { reader = loadReader.reader }
+        guard let loads = loadReader.loads(fields["load"]) else { return [] }
+        if checksTotals { loadReader.check(loads, seconds: scenario.secondsOfLoad) }
+        return loads.map(\.load)
     }
 }

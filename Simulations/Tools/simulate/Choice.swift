@@ -48,23 +48,28 @@ struct Choice: ParsableArguments {
         }
     }
 
-    /// A function that makes the schedule of a seed. Reads the workload file, if there is one.
-    func maker() throws -> @Sendable (UInt64) -> Schedule {
-        var (profile, nodes, seconds) = (profile, nodes, seconds)
-        var load = workload.flatMap { Workload.named($0) }
-        let isUsers: Bool = hasWorkloadFile
-        if let workload, isUsers {
-            var file = try WorkloadFile.read(workload)
-            file.nodes = nodes ?? file.nodes
-            load = try Workload(file, name: workload)
-            profile = profile ?? file.profile
-            nodes = file.nodes
-            seconds = seconds ?? file.seconds
+    /// Reads the scenario that `--workload` names, and applies the other options to it. Nil if it names no file.
+    func scenario() throws -> Scenario? {
+        guard let workload, hasWorkloadFile else { return nil }
+        var scenario: Scenario = try ScenarioFile.read(workload, nodes: nodes, seconds: seconds)
+        guard let profile else { return scenario }
+        guard scenario.faults == nil else {
+            throw ValidationError("\(workload) has 'faults', so it gets no random ones: omit --profile")
         }
-        let chosen = profile.flatMap(Profile.init(rawValue:)) ?? .all
-        return { [nodes, seconds, load] in
-            let schedule = chosen.schedule(seed: $0, nodes: nodes, seconds: Int64(seconds ?? 6), workload: load)
-            return isUsers ? schedule.forUsers : schedule
+        scenario.profile = profile
+        return scenario
+    }
+
+    /// A function that makes the schedule of a seed. Reads the scenario, if there is one.
+    func maker() throws -> @Sendable (UInt64) -> Schedule { maker(of: try scenario()) }
+
+    /// The same, for a caller who has read ``scenario()`` already.
+    func maker(of scenario: Scenario?) -> @Sendable (UInt64) -> Schedule {
+        if let scenario, let workload { return { scenario.schedule(seed: $0, named: workload) } }
+        let chosen: Profile = profile.flatMap(Profile.init(rawValue:)) ?? .all
+        let load: Workload? = workload.flatMap { Workload.named($0) }
+        return { [nodes, seconds] in
+            chosen.schedule(seed: $0, nodes: nodes, seconds: Int64(seconds ?? 6), workload: load)
         }
     }
 }

@@ -1,7 +1,9 @@
 import ArgumentParser
 import Foundation
+import MillraceFaultFiles
 import MillraceSimulator
 import MillraceTerminalOutput
+import MillraceWorkloadFiles
 
 struct ShrinkCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -34,7 +36,7 @@ struct ShrinkCommand: AsyncParsableCommand {
             return
         }
         say("\(smallest.faults.count) faults are left after \(tries) runs:")
-        for fault in smallest.faults { say("  \(fault.at / 1_000_000) ms: \(fault.text)") }
+        for fault in smallest.plannedFaults { say("  - \(fault.line)") }
         try reports.tell(smallest, tellsAlways: true)
     }
 }

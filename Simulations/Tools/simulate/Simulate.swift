@@ -10,8 +10,8 @@ struct Simulate: AsyncParsableCommand {
         discussion: """
             One seed:           simulate run --seed 7 --profile all
             Many:               simulate sweep --seeds 1..1000 --profile all
-            A failing one:      simulate shrink --seed 7 --profile all --save failing.json
-            Again:              simulate replay failing.json
+            A failing one:      simulate shrink --seed 7 --profile all --save failing.yaml
+            Again:              simulate replay failing.yaml
             Against the model:  simulate model
             Planted bugs:       simulate mutants
             Recorded traffic:   simulate replay-traffic minute.jsonl --rules new.yaml

@@ -1,13 +1,13 @@
 /// A decimal number and its unit, such as `-1.5s` or `20 %`.
-struct DecimalText {
+package struct DecimalText {
     /// All digits as one number, with the sign.
     private let digits: Int128
     /// The power of ten by which `digits` is too large.
     private let scale: Int128
-    let unit: String
+    package let unit: String
 
     /// Nil if the text does not begin with a number of at most 19 digits.
-    init?(_ text: String) {
+    package init?(_ text: String) {
         guard text.utf8.count < 64, let match = text.wholeMatch(of: #/([-+]?)([0-9]*)(?:\.([0-9]+))? *([^0-9]*)/#)
         else {
             return nil
@@ -22,13 +22,13 @@ struct DecimalText {
     }
 
     /// The product; nil if it has a fraction, or is too large.
-    func times(_ factor: Int64) -> Int64? {
+    package func times(_ factor: Int64) -> Int64? {
         let product: Int128 = digits * Int128(factor)
         return product.isMultiple(of: scale) ? Int64(exactly: product / scale) : nil
     }
 
     /// `value` divided by 10 to the power of `places`, without zeros at the end.
-    static func text(_ value: Int64, places: Int) -> String {
+    package static func text(_ value: Int64, places: Int) -> String {
         let digits = String(value.magnitude)
         let padded: String = String(repeating: "0", count: max(0, places + 1 - digits.count)) + digits
         var fraction: Substring = padded.suffix(places)

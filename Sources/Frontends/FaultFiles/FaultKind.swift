@@ -1,7 +1,8 @@
 /// The word that names a fault in a scenario. docs/reference/scenarios.md says what each one does.
 package enum FaultKind: String, CaseIterable, Sendable {
     // Processes
-    case crash, stop, killWhileDraining, staggeredCrash, staggeredStop, pause, suspend
+    case crash, powerLoss, stop, killWhileDraining, pause, suspend
+    case staggeredCrash, staggeredPowerLoss, staggeredStop
     // The network
     case partition, oneWayPartition, cutFromLog, loss, delay, jitter, sendDelay, storm
     // Disks
@@ -58,15 +59,16 @@ package enum FaultKind: String, CaseIterable, Sendable {
         let (minute, day): (Int64, Int64) = (60_000_000_000, 86_400_000_000_000)
         let delay: Syntax.Value = .amount(.time(0...minute))
         let wallJump: Syntax.Value = .amount(.time(-3_650 * day...3_650 * day))
-        let torn = Syntax.Detail(name: "tornWrite", measure: .count(0...3))
+        let torn = Syntax.Detail(name: "tornWrite", measure: .count(0...2))
         let reboot = Syntax.Detail(name: "reboot", measure: .flag)
         let burst = Syntax.Detail(name: "burst", measure: PlannedRuleChange.factor, standard: 1_000)
         return switch self {
-        case .crash: Syntax(value: .nodes, detail: torn)
+        case .powerLoss: Syntax(value: .nodes, detail: torn)
         case .stop: Syntax(value: .nodes, detail: reboot)
-        case .staggeredCrash: Syntax(value: .allNodes, detail: torn)
+        case .staggeredCrash: Syntax(value: .allNodes)
+        case .staggeredPowerLoss: Syntax(value: .allNodes, detail: torn)
         case .staggeredStop: Syntax(value: .allNodes, detail: reboot)
-        case .killWhileDraining, .pause, .suspend, .partition, .cutFromLog, .fullDisk, .failedSync, .wipeDisk,
+        case .crash, .killWhileDraining, .pause, .suspend, .partition, .cutFromLog, .fullDisk, .failedSync, .wipeDisk,
             .unmountMajority, .changeAddress:
             Syntax(value: .nodes)
         case .fakeSync, .bitRot, .misdirectedWrite, .distrustClock, .election, .forcedElection:

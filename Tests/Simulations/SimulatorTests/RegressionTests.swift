@@ -1,5 +1,6 @@
 import Foundation
 import MillraceSimulator
+import MillraceWorkloadFiles
 import TestSupport
 import Testing
 
@@ -9,15 +10,24 @@ struct RegressionTests {
 
     static var files: [String] {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: folder.path)) ?? []
-        return names.filter { $0.hasSuffix(".json") }.sorted()
+        return names.filter { $0.hasSuffix(".yaml") }.sorted()
     }
 
     @Test func thereAreSome() { #expect(!RegressionTests.files.isEmpty) }
 
+    private static func text(of file: String) throws -> String {
+        try Repository.text(of: "Simulations/Regressions/\(file)")
+    }
+
+    @Test(arguments: Tier.sample(RegressionTests.files, first: 3))
+    func isWhatSaveWrites(file: String) throws {
+        let text: String = try RegressionTests.text(of: file)
+        #expect(try SavedScheduleTests.read(text).text() == text)
+    }
+
     @Test(.slow, arguments: Tier.sample(RegressionTests.files, first: 1))
     func isFixed(file: String) throws {
-        let data = try Data(contentsOf: RegressionTests.folder.appending(path: file))
-        let result = try Run.run(try Schedule(json: data))
+        let result = try Run.run(SavedScheduleTests.read(RegressionTests.text(of: file)))
         #expect(result.isFine, "\(result.violations.prefix(3))")
     }
 }

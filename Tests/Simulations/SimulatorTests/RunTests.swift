@@ -26,13 +26,6 @@ import Testing
 
     static let recorded = "e12b6353b4ee2b49"
 
-    @Test(.long) func aSavedScheduleIsTheSameRun() throws {
-        let schedule = Profile.split.schedule(seed: 21, seconds: 2)
-        let saved = try Schedule(json: JSONEncoder().encode(schedule))
-        #expect(saved == schedule)
-        #expect(try Run.run(saved).hash == Run.run(schedule).hash)
-    }
-
     /// Removing a fault does not change the other faults or anything before it.
     @Test(.long) func withoutAFaultTheRunIsTheSameUpToIt() throws {
         var schedule = Profile.all.schedule(seed: 31, seconds: 3)
@@ -47,18 +40,6 @@ import Testing
         }
         #expect(before(with) == before(without))
         #expect(before(with).count > 100)
-    }
-
-    /// An older schedule does not mention the newest conditions.
-    @Test func conditionsThatAnOlderScheduleDoesNotMentionHaveTheirDefaults() throws {
-        var schedule = Profile.split.schedule(seed: 21, seconds: 2)
-        schedule.conditions.preVote = true
-        schedule.conditions.lossPermille = 3
-        let saved = String(decoding: try JSONEncoder().encode(schedule), as: UTF8.self)
-        let older = saved.replacing(#/"preVote":true,?/#, with: "")
-        #expect(older != saved)
-        #expect(try Schedule(json: Data(older.utf8)) == schedule)
-        #expect(throws: (any Error).self) { try Schedule(json: Data("[1]".utf8)) }
     }
 
     /// Some faults wait for an event, and hit the node where it happens.

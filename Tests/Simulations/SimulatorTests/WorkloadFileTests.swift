@@ -1,3 +1,4 @@
+import MillraceFaultFiles
 import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceWorkloadFiles
@@ -78,7 +79,7 @@ import Testing
     @Test func whatIsLeftOutHasADefault() throws {
         let workload = try Scenario.read(Self.rules + "load:\n  - {rule: api, perSecond: 300}\n", file: "w.yaml")
         #expect(workload.nodes == 3)
-        #expect(workload.seconds == 20)
+        #expect(workload.duration == 20_000_000_000)
         #expect(workload.profile == nil)
         #expect(workload.loads == [Load(rule: "api", perSecond: 300)])
     }
@@ -123,7 +124,8 @@ import Testing
                 "w.yaml:2:10: the file: field 'seconds': found '0'; expected a whole number from 1 to 3600",
                 "w.yaml:3:10: the file: field 'profile': found 'spilt': did you mean 'split'?; expected calm, lossy, split, "
                     + "disk, clock, all",
-                "w.yaml:4:1: the file: unknown field 'color'; allowed: nodes, seconds, profile, rules, load",
+                "w.yaml:4:1: the file: unknown field 'color'; allowed: nodes, seconds, zones, rules, load, faults, expect, "
+                    + "profile, seed, conditions",
                 "w.yaml:7:20: rule 'api': field 'rate.tokens': found '0'; expected a whole number from 1 to 1000000000000",
                 "w.yaml:11:5: load[0]: field 'perSecond' is missing: write perSecond: 300",
                 "w.yaml:12:11: load[0]: field 'keys': found '0'; expected a whole number from 1 to 1000000",
@@ -205,7 +207,7 @@ import Testing
             ])
         #expect(
             Self.problems("") == [
-                "w.yaml:1:1: the file is empty: expected 'rules:' with a list of rules and 'load:' with one of loads"
+                "w.yaml:1:1: the file is empty: expected 'rules:', 'load:' and 'faults:'"
             ])
         #expect(Self.problems("- 1\n").count == 1)
         #expect(Self.problems("rules: [\n")[0].hasPrefix("w.yaml:2:1: not valid YAML"))
@@ -301,7 +303,7 @@ import Testing
 
     @Test func bytes() throws {
         let text = Self.rules + "load:\n  - {rule: api, perSecond: 1}\n#"
-        let at = text + String(repeating: "x", count: Scenario.maximumBytes - text.utf8.count)
+        let at = text + String(repeating: "x", count: FaultPlan.maximumBytes - text.utf8.count)
         #expect(Self.problems(at) == [])
         #expect(
             Self.problems(at + "x") == [

@@ -21,7 +21,7 @@ extension RuleReader {
     mutating func limit(
         _ fields: [String: Document], of node: Document, path: String, rateOf other: Limit? = nil
     ) -> Limit? {
-        let burst = fields["burst"].map { integer($0, path: path, name: "burst", range: 1...RuleFile.maximumTokens) }
+        let burst = fields["burst"].map { integer($0, path: path, name: "burst", range: 1...maximumBurst) }
         if fields["rate"] == nil, other == nil {
             reportMissing("rate", in: node, "\(path): field 'rate' is missing: write rate: 100/s")
         }

@@ -5,6 +5,8 @@ package struct RuleReader {
     let file: String
     /// Whether the document is JSON, where text needs quotes.
     var isJSON = false
+    /// The largest burst. Saved schedules of the simulator go up to what a bucket can hold.
+    package var maximumBurst: Int64 = RuleFile.maximumTokens
     private(set) var problems: [RuleFileError.Problem] = []
     private var omitted = 0
     /// The fields that reported ones seem to mean.
