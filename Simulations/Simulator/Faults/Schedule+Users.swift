@@ -16,7 +16,6 @@ extension Schedule {
         if profile == Profile.calm.rawValue { schedule.faults = [] }
         schedule.conditions = .ofUsers
         schedule.conditions.logsInFiles = conditions.logsInFiles
-        if profile == Profile.clients.rawValue { schedule.conditions.clients = conditions.clients }
         for i in schedule.faults.indices where schedule.faults[i].kind == .drift {
             schedule.faults[i].amount = schedule.faults[i].amount * schedule.conditions.rho / conditions.rho
         }

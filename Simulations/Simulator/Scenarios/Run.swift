@@ -18,6 +18,8 @@ package struct Run: Sendable {
         package var admitted = 0
         /// What callers have seen, in the order in which they asked; empty unless the run keeps it.
         package var requests: [SeenRequest] = []
+        /// Nil unless the workload is a user's service.
+        package var service: ServiceRecord?
 
         package var isFine: Bool { violations.isEmpty }
     }
@@ -51,6 +53,12 @@ package struct Run: Sendable {
         }
         for i in cluster.nodes.indices { for invariant in cluster.invariants { invariant.started(i, cluster) } }
         cluster.form()
+        guard !schedule.workload.isService else {
+            let record: ServiceRecord = ServiceRun.play(schedule, in: cluster)
+            var result: Result = result(of: schedule, cluster, violations: [])
+            result.service = record
+            return result
+        }
         let formed = cluster.time
         let end = formed + schedule.faultTime
         let load = LoadDriver(schedule.workload)
@@ -67,12 +75,7 @@ package struct Run: Sendable {
             cluster.journalDriver = JournalDriver(cluster, for: schedule.faultTime)
         }
         let audit = schedule.hasAudit ? Audit(schedule, cluster) : nil
-        look(cluster)
-        for (number, fault) in schedule.faults.enumerated() {
-            cluster.after(fault.at) { Injector.inject(fault, number, $0, schedule) }
-        }
-        cluster.run(until: end)
-        Injector.heal(cluster, lost: schedule.conditions.lost)
+        playFaults(of: schedule, in: cluster)
         cluster.trace.note("phase", at: cluster.time, [("what", .text("liveness"))])
         var violations =
             hasLies ? [] : Liveness.judge(cluster, schedule.workload, isPromised: schedule.label == nil)
@@ -83,7 +86,23 @@ package struct Run: Sendable {
         if schedule.conditions.hasQuotas, schedule.label == nil, violations.isEmpty {
             violations = QuotaAudit(schedule, cluster).run()
         }
-        violations += cluster.verdict()
+        return result(of: schedule, cluster, violations: violations)
+    }
+
+    /// Runs the cluster through the time of its faults, and then repairs what is still broken.
+    static func playFaults(of schedule: Schedule, in cluster: SimulatedCluster) {
+        look(cluster)
+        for (number, fault) in schedule.faults.enumerated() {
+            cluster.after(fault.at) { Injector.inject(fault, number, $0, schedule) }
+        }
+        cluster.run(for: schedule.faultTime)
+        Injector.heal(cluster, lost: schedule.conditions.lost)
+    }
+
+    private static func result(of schedule: Schedule, _ cluster: SimulatedCluster, violations: [Invariant.Violation])
+        -> Result
+    {
+        var violations: [Invariant.Violation] = violations + cluster.verdict()
         violations.sort { $0.time < $1.time }
         for violation in violations {
             cluster.trace.note(
@@ -113,6 +132,10 @@ package struct Run: Sendable {
             options.keyMemory = keys * KeyBudget.busyBytes
         }
         (options.keepsTrace, options.keepsRequests) = (keepsTrace, keepsRequests)
+        if schedule.workload.isService {
+            // In an outage, each of a service's waiting calls is an event.
+            (options.keepsRequests, options.checksAccounts, options.maximumEvents) = (true, false, 50_000_000)
+        }
         return SimulatedCluster(seed: schedule.seed, options: options)
     }
 

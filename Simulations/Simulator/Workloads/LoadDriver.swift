@@ -3,18 +3,13 @@ import MillraceLimiterCore
 /// Sends a workload's requests to every node until it is stopped. They wait as long as their rule allows.
 final class LoadDriver {
     private let workload: Workload
-    /// By load; nil for those of plain rates.
-    private let plain: [PlainLoad?]
     private var hasStopped = false
     /// The keys that were looked up: by load and node, then by number.
     private var known: [[SimulatedCluster.KnownKey?]] = []
     /// The maximum number of keys of a load that are looked up once and remembered.
     private static let maximumKnown = 2_048
 
-    init(_ workload: Workload) {
-        self.workload = workload
-        plain = workload.loads.map { PlainLoad($0, in: workload) }
-    }
+    init(_ workload: Workload) { self.workload = workload }
 
     func stop() { hasStopped = true }
 
@@ -30,10 +25,8 @@ final class LoadDriver {
                         ask(load, entity, node, cluster)
                     }
                 case .bursts(let every, let count):
-                    guard load.sharesBursts != true || node == 0 else { continue }
-                    let nodes: Int = load.sharesBursts == true ? cluster.nodes.count : 1
                     again(entity, in: every / 2...every * 3 / 2, cluster) { [self] cluster in
-                        for i in 0..<count { ask(load, entity + i % nodes, node + i % nodes, cluster) }
+                        for _ in 0..<count { ask(load, entity, node, cluster) }
                     }
                 }
             }
@@ -42,7 +35,7 @@ final class LoadDriver {
 
     /// Starts embedded clients with one load each. Together they send half as many requests as the nodes' own callers.
     func start(clients count: Int, _ cluster: SimulatedCluster) {
-        for i in 0..<count where plain[i % plain.count] == nil {
+        for i in 0..<count {
             let load = workload.loads[i % workload.loads.count]
             let share = max(1, count / workload.loads.count)
             let perSecond = min(50, max(1, load.perSecond * Double(cluster.nodes.count) / 2 / Double(share)))
@@ -72,19 +65,13 @@ final class LoadDriver {
     private static func draw(
         _ load: Workload.Load, _ entity: Int, _ cluster: SimulatedCluster
     ) -> (Int, Int64, Priority) {
-        let key = load.keys == 1 ? 0 : cluster.draws.below(load.keys, .key, entity)
-        let cost =
-            load.minimumCost == load.maximumCost
-            ? load.minimumCost : cluster.draws.within(load.minimumCost...load.maximumCost, .cost, entity)
-        let isCritical = cluster.draws.chance(permille: 10 * (load.criticalPercent ?? 0), .priority, entity)
-        return (key, cost, isCritical ? .critical : .normal)
+        let (key, cost) = load.drawKeyAndCost(entity, &cluster.draws)
+        return (key, cost, load.drawPriority(entity, &cluster.draws))
     }
 
     private func ask(_ load: Workload.Load, _ entity: Int, _ node: Int, _ cluster: SimulatedCluster) {
         let (key, cost, priority) = LoadDriver.draw(load, entity, cluster)
-        if let plain = plain[entity / 8] {
-            plain.ask(for: load.key(key), cost: cost, priority: priority, at: node, cluster)
-        } else if cluster.nodes[node].process?.directory == nil {
+        if cluster.nodes[node].process?.directory == nil {
             cluster.see(rule: load.rule, key: load.key(key), cost: cost, of: nil)
         } else if key < LoadDriver.maximumKnown {
             if known[entity][key]?.isValid(at: node, cluster) != true {
@@ -101,4 +88,14 @@ final class LoadDriver {
 extension Workload.Load {
     /// The name of its n-th key.
     package func key(_ number: Int) -> String { keyName ?? "\(rule)-\(plan.map { $0 + "-" } ?? "")\(number)" }
+
+    /// The number of a request's key, and its cost.
+    func drawKeyAndCost(_ entity: Int, _ draws: inout Draws) -> (key: Int, cost: Int64) {
+        let key: Int = keys == 1 ? 0 : draws.below(keys, .key, entity)
+        return (key, minimumCost == maximumCost ? minimumCost : draws.within(minimumCost...maximumCost, .cost, entity))
+    }
+
+    func drawPriority(_ entity: Int, _ draws: inout Draws) -> Priority {
+        draws.chance(permille: 10 * (criticalPercent ?? 0), .priority, entity) ? .critical : .normal
+    }
 }

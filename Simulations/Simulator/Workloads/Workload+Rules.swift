@@ -19,10 +19,12 @@ extension Workload {
     package var refusal: String? {
         let changes: [RuleChange]
         do { changes = try rules.map { .put(try $0.rule()) } } catch { return "a rule is not valid: \(error)" }
-        let cluster = SimulatedCluster(seed: 1)
+        var options = SimulatedCluster.Options()
+        options.checksAccounts = false
+        let cluster = SimulatedCluster(seed: 1, options: options)
         cluster.form()
         switch cluster.leader.flatMap({ cluster.change($0, changes) }) {
-        case .applied: return nil
+        case .applied: return cluster.nodes[0].process?.directory.flatMap { ServiceRun.refusal(of: self, by: $0) }
         case .refused(let reason), .notProposed(let reason): return reason
         case .unknown, nil: return "the cluster does not take the rules: use fewer of them"
         }
@@ -34,4 +36,9 @@ extension Workload {
         let overrides = Dictionary(rule.overrides.map { ($0.key, $0.limit) }) { first, _ in first }
         return (0..<min(load.keys, count)).map(load.key).map { ($0, overrides[$0] ?? rule.limit) }
     }
+}
+
+extension Rule {
+    /// Whether it is an enforced rate and nothing else.
+    package var isPlainRate: Bool { !hasAccounts && concurrency == nil && !shadow }
 }

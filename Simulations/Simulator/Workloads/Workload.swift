@@ -79,7 +79,7 @@ package struct Workload: Equatable, Sendable {
         package var rule: String
         /// The number of keys. Each request picks one at random.
         package var keys: Int
-        /// The number of requests a second at each node.
+        /// The number of requests a second at each node, or of all calls of a ``service``.
         package var perSecond: Double
         package var minimumCost: Int64
         package var maximumCost: Int64
@@ -96,8 +96,8 @@ package struct Workload: Equatable, Sendable {
         package var keyName: String?
         /// How long a caller keeps a slot, in nanoseconds.
         package var work: Int64?
-        /// Whether the nodes share each burst. Otherwise each node has bursts of its own.
-        package var sharesBursts: Bool?
+        /// Nil if the callers sit in the nodes, and ask only once.
+        package var service: Service?
 
         package init(
             _ rule: String, keys: Int = 1, perSecond: Double, cost: ClosedRange<Int64> = 1...1,
@@ -128,6 +128,8 @@ package struct Workload: Equatable, Sendable {
     package var name: String
     package var rules: [RuleTerms]
     package var loads: [Load]
+    /// What the answer of a service must meet.
+    package var expectations: [Expectation]?
 
     package init(name: String, rules: [RuleTerms], loads: [Load]) {
         self.name = name

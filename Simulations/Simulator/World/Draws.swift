@@ -10,7 +10,7 @@ package struct Draws: Sendable {
     package enum Stream: UInt64, CaseIterable, Sendable {
         case secrets, clock, tick, loss, duplication, delay, lateness, sync, snapshot, crash, process, load, cost, key,
             schedule, tests, disk, priority, forgery, gathering, replacing, members, succession,
-            slots, endings, reads, outages, probes, alterations, quotas, wallClocks, moves, journal
+            slots, endings, reads, outages, probes, alterations, quotas, wallClocks, moves, journal, callers
     }
 
     package let seed: UInt64

@@ -24,12 +24,28 @@ package struct SeenRequest: Sendable {
     package var windowEnds: [Int64?] = []
     /// For a request for a slot: when its work has ended, or would have.
     package var workEnd: Int64?
+    /// For a reservation: the tokens that it commits.
+    package var used: Int64?
+    /// The indexes of the requests that pass or fail together with it, including its own.
+    package var together: Range<Int>?
 
     /// What stands for the rule if the caller has brought its own limit.
     package static let callersLimit: String = "(callers' own limits)"
 
     package init(rule: String, key: String, cost: Int64, asked: Int64) {
         (self.rule, self.key, self.cost, self.asked, heard) = (rule, key, cost, asked, asked)
+    }
+
+    /// A request for tokens, with the plan and the rate that `directory` has for it.
+    package init(
+        under policy: AccountPolicy, key: String, plan: String?, cost: Int64, priority: Priority, asked: Int64,
+        in directory: RuleDirectory?
+    ) {
+        self.init(rule: policy.name, key: key, cost: cost, asked: asked)
+        let planID: PlanID = plan.map { PlanID(name: $0) } ?? policy.plan(ofAddress: Array(key.utf8))
+        self.plan = policy.name(of: planID)
+        guard let bucket = directory?.bucket(rule: rule, key: key, plan: plan) else { return }
+        rate = directory?.rate(of: bucket, key: Array(key.utf8), plan: planID)?.with(priority)
     }
 
     package mutating func hear(_ decision: Decision, at time: Int64) {

@@ -48,6 +48,8 @@ package final class SimulatedClient {
 
     package let index: Int
     package let weight: UInt32
+    /// The maximum number of keys with an allowance.
+    fileprivate let capacity: Int
     package fileprivate(set) var process: Process?
     var clock: SimulatedClock
     /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
@@ -57,7 +59,8 @@ package final class SimulatedClient {
     package fileprivate(set) var decidedLocally = 0
     package fileprivate(set) var forwarded = 0
 
-    init(index: Int, weight: UInt32, clock: SimulatedClock) {
+    init(index: Int, weight: UInt32, capacity: Int, clock: SimulatedClock) {
+        self.capacity = capacity
         self.index = index
         self.weight = weight
         self.clock = clock
@@ -73,13 +76,13 @@ extension SimulatedCluster {
 
     /// Starts a client with a clock of its own; it connects to any node that is up. Returns its number.
     @discardableResult
-    package func addClient(weight: UInt32 = 1) -> Int {
+    package func addClient(weight: UInt32 = 1, capacity: Int = 256) -> Int {
         let i = clients.count
         let maximumDrift = options.conditions.drift
         let entity = 1_000 + i
         clients.append(
             SimulatedClient(
-                index: i, weight: weight,
+                index: i, weight: weight, capacity: capacity,
                 clock: SimulatedClock(
                     start: draws.within(0...1_000_000_000_000_000, .clock, entity),
                     drift: draws.within(-maximumDrift...maximumDrift, .clock, entity))))
@@ -91,7 +94,7 @@ extension SimulatedCluster {
     package func startClient(_ i: Int) {
         precondition(clients[i].process == nil, "client \(i) is up")
         clients[i].starts += 1
-        let store = TableStore(capacity: 256)
+        let store = TableStore(capacity: clients[i].capacity)
         var configuration = ClientConfiguration()
         configuration.weight = clients[i].weight
         let runtime = ClientRuntime(configuration, seed: draws.next(.process, 1_000 + i), store: store)
@@ -327,7 +330,7 @@ extension SimulatedCluster {
 
     private func answerClient(_ i: Int, _ process: SimulatedClient.Process, _ decided: Holder.Decided) {
         guard scriptAnswers == nil else { return scriptAnswers!.take(decided) }
-        if answerGathering(decided) || answerQuota(decided) { return }
+        if answerPlainCaller(decided) || answerGathering(decided) || answerQuota(decided) { return }
         guard let request = process.asked.removeValue(forKey: decided.number) else {
             failures.append("request \(decided.number) of client \(i) was decided twice")
             return

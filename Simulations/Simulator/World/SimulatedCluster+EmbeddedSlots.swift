@@ -44,7 +44,7 @@ extension SimulatedCluster {
         return !returned.isEmpty
     }
 
-    private func ask(
+    func ask(
         _ request: SlotRequest, timeout: Int64, _ i: Int, _ process: SimulatedClient.Process,
         reply: @escaping SimulatedClient.SlotReply
     ) {

@@ -171,7 +171,9 @@ extension SimulatedCluster {
         // Its callers have lost their connections.
         asked = asked.filter { $0.value.incarnation != process.incarnation }
         // If only the process has died, its machine refuses new connections.
+        nodes[i].isSilent = parts != 3
         guard parts == 3 else { return reboot(i) }
+        process.connections.reset()
         for other in living where !network.isCut(from: i, to: other) && !network.isCut(from: other, to: i) {
             tell(other, thatProcessEnded: i)
         }

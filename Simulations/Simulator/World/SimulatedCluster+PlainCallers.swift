@@ -5,11 +5,12 @@ package import MillraceLimiterCore
 import MillraceNodeRuntime
 import MillraceSlots
 
-/// Callers at nodes that can use any rule, for a user's workload or recording. No ledger follows their keys.
+/// Callers that can use any rule, for a user's workload or recording. No ledger follows their keys.
 extension SimulatedCluster {
     /// What these callers wait for, by the numbers of their requests.
     struct PlainCallers {
-        fileprivate var decisions: [UInt64: (Decision) -> Void] = [:]
+        fileprivate var decisions: [UInt64: (Call.Answer) -> Void] = [:]
+        fileprivate var keys: [UInt64: (KeyAnswer) -> Void] = [:]
         fileprivate var slots: [UInt64: (SlotAnswer) -> Void] = [:]
         fileprivate var lists: [UInt64: (PlainAnswer) -> Void] = [:]
         fileprivate var lastNumber: UInt64 = PlainCallers.numbers.lowerBound
@@ -22,10 +23,9 @@ extension SimulatedCluster {
         }
     }
 
-    /// The bucket or account of a key by the rules that a node has. A plan that the rule lacks counts as none.
+    /// The bucket or account of a key by the rules that a node has.
     package func bucket(_ i: Int, rule: String, key: String, plan: String?) -> RequestedBucket? {
-        guard let bucket = bucket(i, rule: rule, key: key) else { return nil }
-        return plan.flatMap { nodes[i].process?.directory?.bucket(bucket, plan: $0) } ?? bucket
+        nodes[i].process?.directory?.bucket(rule: rule, key: key, plan: plan)
     }
 
     /// Asks a node for tokens. If it is down or dies, `heard` is never called.
@@ -36,13 +36,17 @@ extension SimulatedCluster {
             var bucket: RequestedBucket = bucket
             bucket.listsLimits = true
             leaveOutOfBooks(bucket, key: key, in: caller.directory)
-            let call = Call(taking: cost, from: bucket, key: Array(key.utf8))
-            switch submit(call.numbered(plainCallers.number()), to: caller.store, now: clock(of: caller)) {
-            case .answered(let answer): heard(answer.decision)
-            case .pending(let request):
-                plainCallers.decisions[request.number] = heard
-                submit([request], by: caller)
-            }
+            submit(Call(taking: cost, from: bucket, key: Array(key.utf8)), by: caller) { heard($0.decision) }
+        }
+    }
+
+    /// Makes a call at a node or an embedded client. Its keys must have been left out of the books.
+    func submit(_ call: Call, by caller: Caller, heard: @escaping (Call.Answer) -> Void) {
+        switch submit(call.numbered(plainCallers.number()), to: caller.store, now: clock(of: caller)) {
+        case .answered(let answer): heard(answer)
+        case .pending(let request):
+            plainCallers.decisions[request.number] = heard
+            submit([request], by: caller)
         }
     }
 
@@ -56,9 +60,13 @@ extension SimulatedCluster {
     }
 
     /// Changes keys, as an operator does.
-    package func change(keys request: KeyRequest, at i: Int) {
+    package func change(keys request: KeyRequest, at i: Int) { submit(request, at: i) { _ in } }
+
+    /// Reads or changes keys. If the node is down or dies, `heard` is never called.
+    func submit(_ request: KeyRequest, at i: Int, heard: @escaping (KeyAnswer) -> Void) {
         whenAwake(i) { [unowned self] _ in
             let number: UInt64 = plainCallers.number()
+            plainCallers.keys[number] = heard
             act(i) { runtime, now in runtime.submit(request, number: number, by: .unknown, now: now) }
         }
     }
@@ -72,28 +80,39 @@ extension SimulatedCluster {
         }
     }
 
-    /// Takes, renews or gives back a slot.
-    func ask(_ i: Int, _ request: SlotRequest, heard: @escaping (SlotAnswer) -> Void) {
-        whenAwake(i) { [unowned self] _ in
-            let (number, spare) = (plainCallers.number(), drawSlotID(i))
-            plainCallers.slots[number] = heard
-            act(i) { runtime, now in runtime.submit(request, number: number, spare: spare, now: now) }
-        }
+    /// Takes, renews or gives back a slot at a node.
+    func submit(_ request: SlotRequest, by caller: Caller, heard: @escaping (SlotAnswer) -> Void) {
+        let (number, spare) = (plainCallers.number(), drawSlotID(caller.node!))
+        plainCallers.slots[number] = heard
+        act(caller.node!) { runtime, now in runtime.submit(request, number: number, spare: spare, now: now) }
     }
 
     /// Takes the answers for these callers out of a node's outputs.
     func answerPlainCallers(from process: SimulatedNode.Process) {
         guard plainCallers.lastNumber > PlainCallers.numbers.lowerBound else { return }
-        for decided in process.outputs.decided {
-            plainCallers.decisions.removeValue(forKey: decided.number)?(decided.decision)
+        if !process.outputs.decided.isEmpty {
+            process.outputs.decided = process.outputs.decided.filter { !answerPlainCaller($0) }
         }
-        for (number, answer) in process.outputs.slotAnswers { plainCallers.slots.removeValue(forKey: number)?(answer) }
+        if !process.outputs.slotAnswers.isEmpty {
+            for (number, answer) in process.outputs.slotAnswers {
+                plainCallers.slots.removeValue(forKey: number)?(answer)
+            }
+            process.outputs.slotAnswers.removeAll { PlainCallers.numbers.contains($0.0) }
+        }
+        if !process.outputs.keyAnswers.isEmpty {
+            for (number, answer) in process.outputs.keyAnswers { plainCallers.keys.removeValue(forKey: number)?(answer) }
+            process.outputs.keyAnswers.removeAll { PlainCallers.numbers.contains($0.0) }
+        }
         for (_, number, answer) in process.outputs.plainAnswers {
             plainCallers.lists.removeValue(forKey: number)?(answer)
         }
-        process.outputs.decided.removeAll { PlainCallers.numbers.contains($0.number) }
-        process.outputs.slotAnswers.removeAll { PlainCallers.numbers.contains($0.0) }
-        process.outputs.keyAnswers.removeAll { PlainCallers.numbers.contains($0.0) }
+    }
+
+    /// Takes the decision for such a caller; false if it is for another one.
+    func answerPlainCaller(_ decided: Holder.Decided) -> Bool {
+        guard PlainCallers.numbers.contains(decided.number) else { return false }
+        plainCallers.decisions.removeValue(forKey: decided.number)?(Call.Answer(decided.decision, joint: decided.joint))
+        return true
     }
 
     private func whenAwake(_ i: Int, _ body: @escaping (Caller) -> Void) {
@@ -102,11 +121,21 @@ extension SimulatedCluster {
         after(nodes[i].pausedUntil - time) { $0.whenAwake(i, body) }
     }
 
-    private func leaveOutOfBooks(_ bucket: RequestedBucket, key: String, in directory: RuleDirectory) {
+    /// Keeps ledgers and invariants from following a key.
+    func leaveOutOfBooks(_ bucket: RequestedBucket, key: String, in directory: RuleDirectory) {
         guard quotaCallers.buckets.insert(bucket.id).inserted, bucket.ruleIndex >= 0 else { return }
         for rate in directory.rates(ofRule: Int(bucket.ruleIndex), key: Array(key.utf8)) {
             quotaCallers.buckets.insert(rate.id)
             books.tokensComeBack(to: rate.id)
         }
+    }
+}
+
+extension RuleDirectory {
+    /// The bucket or account of a key. A plan that the rule lacks counts as none.
+    func bucket(rule: String, key: String, plan: String?) -> RequestedBucket? {
+        let (name, bytes) = (Array(rule.utf8), Array(key.utf8))
+        guard let own = bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
+        return plan.flatMap { bucket(own, plan: $0) } ?? own
     }
 }

@@ -34,13 +34,12 @@ extension SimulatedCluster {
         priority: Priority, heard: @escaping (Decision) -> Void
     ) -> Bool {
         let index: Int? = see(rule: limits.rule.name, key: key, cost: cost, of: nil)
-        let planID: PlanID = plan.map { PlanID(name: $0) } ?? limits.policy.plan(ofAddress: Array(key.utf8))
-        if let index { seen[index].plan = limits.policy.tiers.first { $0.id == planID }?.name }
-        guard let bucket = bucket(node, rule: limits.rule.name, key: key, plan: plan) else { return false }
         if let index {
-            let rate = nodes[node].process?.directory?.rate(of: bucket, key: Array(key.utf8), plan: planID)
-            seen[index].rate = rate?.with(priority)
+            seen[index] = SeenRequest(
+                under: limits.policy, key: key, plan: plan, cost: cost, priority: priority, asked: time,
+                in: nodes[node].process?.directory)
         }
+        guard let bucket = bucket(node, rule: limits.rule.name, key: key, plan: plan) else { return false }
         ask(node, for: cost, from: bucket.with(priority), key: key) { [unowned self] decision in
             see(decision, about: index)
             whenTurnComes(of: decision, at: node) { if !$1 { $0.seeTurnGivenUp(about: index) } }

@@ -133,7 +133,7 @@ package final class SimulatedCluster {
 
     /// A cluster whose nodes all start at time 0. The first leader proposes `options.rules`.
     package init(seed: UInt64, options: Options = Options()) {
-        checkAccountsAlways()
+        if options.checksAccounts { checkAccountsAlways() }
         self.seed = seed
         self.options = options
         parameters = options.parameters
@@ -164,9 +164,6 @@ package final class SimulatedCluster {
     /// When the last message that was sent arrives.
     var lastArrival: Int64 = 0
 
-    /// The maximum number of events in flight, and of events at a single instant. A few hundred is typical.
-    package static let maximumEvents = 200_000
-
     // MARK: Running
 
     package func run(for duration: Int64) { run(until: time + duration) }
@@ -174,7 +171,7 @@ package final class SimulatedCluster {
     package func run(until end: Int64) {
         while !isRunaway, let next = heap.firstTime, next <= end {
             eventsNow = next == time ? eventsNow + 1 : 0
-            if eventsNow == SimulatedCluster.maximumEvents {
+            if eventsNow == options.maximumEvents {
                 isRunaway = true
                 failures.append("time stands still: an event causes the next one at the same moment, for ever")
             }
@@ -213,7 +210,7 @@ package final class SimulatedCluster {
 
     func push(_ event: Event, at time: Int64) {
         heap.push(event, at: time)
-        if heap.count > SimulatedCluster.maximumEvents, !isRunaway {
+        if heap.count > options.maximumEvents, !isRunaway {
             isRunaway = true
             failures.append("\(heap.count) events are under way: each message is answered by more than one, for ever")
         }

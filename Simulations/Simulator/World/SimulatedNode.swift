@@ -25,6 +25,7 @@ package final class SimulatedNode {
         var hasMoreWork: Bool = false
         /// It has given up the later turns, because it stops.
         var lastTurn: ClockTime = .distantFuture
+        @exclusivity(unchecked) var connections = OpenConnections()
 
         /// Whether the process lets ticks pass, because it has nothing to do.
         package var isResting: Bool { outputs.ticksAtOnce > 1 }
@@ -41,6 +42,8 @@ package final class SimulatedNode {
     @exclusivity(unchecked) package var disk: SimulatedDisk
     /// Whether its disk was damaged in a way that no crash causes.
     package var isDamaged = false
+    /// Whether its machine is down too, so that it does not even refuse connections.
+    var isSilent: Bool = false
     /// Whether it stays dead until the end of the run.
     package var isLost = false
     /// Whether its log has refused to start, so that it waits for an operator.
