@@ -58,8 +58,12 @@ final class ServiceJob {
         cluster.seen[i].heard = cluster.time
         if let verdict {
             let answer: ClientCall.Answer = verdict.answer
-            let own: Decision? = answer.decision.isAllowed ? answer.joint?.decisions.dropFirst(place).first : nil
-            cluster.seen[i].hear(own ?? answer.decision, at: cluster.time - answer.turn)
+            var decision: Decision = answer.decision
+            if cluster.seen[i].together != nil {
+                let own: Decision? = answer.joint?.decisions.dropFirst(place).first
+                if let own, decision.isAllowed { decision = own } else { decision.account = own?.account }
+            }
+            cluster.seen[i].hear(decision, at: cluster.time - answer.turn)
             // The earlier attempts of a call that is not replayed have not admitted it.
             let earliest: Int64 = answer.decision.isReplayed ? cluster.seen[i].asked : verdict.sent + answer.turn
             cluster.seen[i].due = min(earliest, cluster.time)...cluster.time

@@ -50,9 +50,9 @@ struct Drawing {
         shapes += rectangle(from: from, to: to, y: y, height: height, style: style, title: title)
     }
 
-    /// A network split, behind everything else.
-    mutating func band(from: Int64, to: Int64, y: Double, height: Double, title: String) {
-        back += rectangle(from: from, to: to, y: y, height: height, style: "split", title: title)
+    /// The time of a network split or of another fault, behind everything else.
+    mutating func band(from: Int64, to: Int64, y: Double, height: Double, style: String = "split", title: String) {
+        back += rectangle(from: from, to: to, y: y, height: height, style: style, title: title)
     }
 
     private func rectangle(

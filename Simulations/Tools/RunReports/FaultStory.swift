@@ -25,8 +25,9 @@ package struct FaultStory: Sendable {
 
     /// The run must have kept its requests.
     package init(_ result: Run.Result, _ outcomes: RuleOutcomes) {
-        let opening: String = "\(Figures.count(result.schedule.nodes, "node")) start"
-        self.init(opening, at: 0, result.trace, of: result.schedule, outcomes)
+        let nodes: String = Figures.count(result.schedule.nodes, "node")
+        let opening: String = result.service == nil ? "\(nodes) start" : "the load begins at \(nodes)"
+        self.init(opening, at: result.service?.start ?? 0, result.trace, of: result.schedule, outcomes)
     }
 
     /// Its times count from `start`.

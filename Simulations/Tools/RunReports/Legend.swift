@@ -55,6 +55,7 @@ enum Legend {
         ("<circle cx=\"13\" cy=\"9\" r=\"3.6\" class=\"clock\"/>", "clock: drift or jump"),
         ("<rect x=\"9.5\" y=\"5.5\" width=\"7\" height=\"7\" class=\"disk\"/>", "disk fault"),
         ("<path d=\"M13 2v14\" class=\"fault-mark\"/>", "fault, by its number in the schedule"),
+        (bar("fault-time"), "behind a scenario’s calls: the time of a fault"),
         (bar("split-label"), "network split; the groups, and a band across the nodes"),
         (bar("cut-label"), "link cut, one way"),
         ("<circle cx=\"13\" cy=\"9\" r=\"5\" class=\"deepest\"/>", "where a broken rule was exceeded most"),

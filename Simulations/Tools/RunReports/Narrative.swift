@@ -29,7 +29,7 @@ package func narrative(_ story: Story, maximumCount: Int) -> String {
 }
 
 /// The line without control characters.
-private func printable(_ line: String) -> String {
+func printable(_ line: String) -> String {
     var result = ""
     for scalar in line.unicodeScalars {
         result.unicodeScalars.append(scalar.properties.generalCategory == .control ? "\u{FFFD}" : scalar)

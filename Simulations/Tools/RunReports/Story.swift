@@ -5,6 +5,13 @@ package struct Story: Sendable {
     package typealias Key = (key: String, tokens: Int64, periodNs: Int64, burst: Int64)
     package typealias Violation = (time: Int64, what: String)
 
+    /// The time for which a fault has lasted.
+    struct FaultTime: Equatable {
+        var from: Int64
+        var to: Int64
+        var text: String
+    }
+
     package var title: String
     package var seed: UInt64
     package var profile: String
@@ -16,6 +23,9 @@ package struct Story: Sendable {
     /// The events, in any order.
     package var lines: [TraceLine]
     package var violations: [Violation] = []
+    /// For a scenario: what its service has seen, and when its faults were.
+    var answer: ServiceAnswer?
+    var faultTimes: [FaultTime] = []
 
     package init(title: String, seed: UInt64, profile: String, nodes: Int, keys: [Key], lines: [TraceLine]) {
         self.title = title

@@ -1,6 +1,6 @@
 extension TimelinePage {
     /// The page's style. The colours of the nodes are close to Okabe and Ito's palette, which colour-blind readers can
-    /// tell apart. Only violations are red.
+    /// tell apart. Only violations and failed calls are red.
     static let style = """
 
         :root { color-scheme: light dark; --ground: #ffffff; --panel: #f6f7f9; --ink: #1c2330; --soft: #5d6676;
@@ -56,6 +56,10 @@ extension TimelinePage {
         .split { fill: var(--split); fill-opacity: 0.13; }
         .split-label { fill: var(--split); fill-opacity: 0.3; stroke: var(--split); stroke-width: 0.8; }
         .cut-label { fill: var(--cut); fill-opacity: 0.22; stroke: var(--cut); stroke-width: 0.8; }
+        .fault-time { fill: var(--cut); fill-opacity: 0.16; }
+        .admitted { fill: var(--c1); } .turned-away { fill: var(--soft); fill-opacity: 0.45; }
+        .failed { fill: var(--bad); } .wrongly { fill: var(--c2); } .excess { fill: var(--c4); }
+        .answer tr > * + * { text-align: right; white-space: nowrap; font-variant-numeric: tabular-nums; }
         .field { fill: var(--panel); fill-opacity: 0.55; stroke: none; }
         .zero { stroke: var(--soft); stroke-width: 1; fill: none; }
         .level { fill: var(--level); fill-opacity: 0.12; stroke: var(--level); stroke-width: 1.1;

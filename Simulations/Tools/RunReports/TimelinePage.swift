@@ -40,7 +40,7 @@ struct TimelinePage {
             </head>
             <body>
             <main>
-            \(header(title))
+            \(header(title))\(story.answer.map(TimelinePage.section) ?? "")
             \(toolbar)
             <div class="frame">
             \(picture)
@@ -56,13 +56,15 @@ struct TimelinePage {
     }
 
     private func header(_ title: String) -> String {
-        let facts = [
+        let ofRun = [
             ("seed", "\(story.seed)"), ("profile", story.profile), ("nodes", "\(story.nodes)"),
-            ("length", Figures.span(end)), ("admitted", Figures.grouped(Int64(tally.admitted))),
+            ("length", Figures.span(end))]
+        let ofRequests = [("admitted", Figures.grouped(Int64(tally.admitted))),
             ("refused", Figures.grouped(Int64(tally.refused))),
             ("without an answer", Figures.grouped(Int64(tally.unavailable))),
             ("faults", Figures.grouped(Int64(story.lines.count { $0.event == "fault" }))),
         ]
+        let facts = story.answer == nil ? ofRun + ofRequests : ofRun
         var text = "<header>\n<h1>\(Markup.escaped(title))</h1>\n"
         text += "<p class=\"verdict \(violations.isEmpty ? "good" : "broken-verdict")\">\(story.verdict)</p>\n<dl>\n"
         for (name, value) in facts { text += "<div><dt>\(name)</dt><dd>\(Markup.escaped(value))</dd></div>\n" }
@@ -77,6 +79,19 @@ struct TimelinePage {
             if violations.count > 10 { text += "<p>and \(Figures.grouped(Int64(violations.count - 10))) more</p>\n" }
         }
         return text + "</header>"
+    }
+
+    private static func section(_ answer: ServiceAnswer) -> String {
+        let rows: [String] = answer.cells.enumerated().map { row, cells in
+            let tag: String = row == 0 ? "th" : "td"
+            return "<tr>\(cells.map { "<\(tag)>\(Markup.escaped($0))</\(tag)>" }.joined())</tr>\n"
+        }
+        let style: String = answer.misses.isEmpty ? "good" : "bad"
+        let lines: [String] =
+            answer.sentences.map { "<p>\(Markup.escaped($0))</p>\n" }
+            + answer.verdict.map { "<p class=\"\(style)\">\(Markup.escaped($0))</p>\n" }
+        return "\n<section>\n<h2>What the service sees</h2>\n<table class=\"answer\">\n\(rows.joined())</table>\n"
+            + "\(lines.joined())</section>"
     }
 
     private var toolbar: String {
@@ -100,6 +115,7 @@ struct TimelinePage {
         let axis = drawing.y + 14
         drawing.y += 22
         let top = drawing.y
+        if let answer = story.answer { drawing.draw(answer, faults: story.faultTimes) }
         drawing.lanes(NodeLane.lanes(of: story), moments, bands)
         drawing.y += 10
         for (i, key) in keys.enumerated() { drawing.draw(key, number: i) }

@@ -51,6 +51,8 @@ package struct RuleOutcomes: Sendable {
 
     package private(set) var rows: [Row] = []
     private(set) var troubles: [Event] = []
+    /// What has gone wrong with each request.
+    private(set) var findings: [Trouble?]
 
     /// `requests` are in the order in which they were made.
     package init(of requests: [SeenRequest], in schedule: Schedule) throws {
@@ -61,31 +63,51 @@ package struct RuleOutcomes: Sendable {
         of requests: [SeenRequest], under rules: [Rule], _ conditions: Schedule.Conditions,
         beside others: [OtherUsage.Name: OtherUsage] = [:]
     ) {
+        findings = requests.map { _ in nil }
         let byRule = Dictionary(grouping: requests.indices) { requests[$0].rule }
+        // For each row, the requests of each key.
+        var keysOfRows: [[[Int]]] = []
         for rule in rules {
             let policy = AccountPolicy(rule)
             for isSlots in [false, true] where isSlots ? rule.concurrency != nil : rule.limitsTokens {
                 var row = Row(name: rule.name + (isSlots ? " (slots)" : ""))
                 if !isSlots { row.plans = rule.plans.map { Row(name: $0.name) } }
                 let own: [Int] = (byRule[rule.name] ?? []).filter { (requests[$0].workEnd != nil) == isSlots }
-                for (name, places) in Dictionary(grouping: own, by: { requests[$0].key }) {
-                    let requests: [SeenRequest] = places.map { requests[$0] }
+                let byKey: [String: [Int]] = Dictionary(grouping: own) { requests[$0].key }
+                for (name, places) in byKey {
                     let other: OtherUsage = others[OtherUsage.Name(rule: rule.name, key: name)] ?? OtherUsage()
-                    let found: [Trouble?] = judge(requests, of: (rule, policy), conditions, beside: other)
-                    row.add(Row(requests, found))
-                    let plans: [String?] = RuleOutcomes.plans(of: requests)
-                    for i in row.plans.indices {
-                        let part: [Int] = requests.indices.filter { plans[$0] == row.plans[i].name }
-                        row.plans[i].add(Row(part.map { requests[$0] }, part.map { found[$0] }))
-                    }
+                    let found: [Trouble?] = RuleOutcomes.judge(
+                        places.map { requests[$0] }, of: (rule, policy), conditions, beside: other)
+                    for (place, trouble) in zip(places, found) { findings[place] = trouble }
                 }
                 rows.append(row)
+                keysOfRows.append(Array(byKey.values))
             }
+        }
+        // The refusal of several permits is right if one of them does not fit.
+        for i in requests.indices where findings[i] == .wronglyRefused {
+            if requests[i].together?.contains(where: { findings[$0] != .wronglyRefused }) == true { findings[i] = nil }
+        }
+        for (row, keys) in keysOfRows.enumerated() {
+            for places in keys { count(places.map { requests[$0] }, places.map { findings[$0] }, in: row) }
         }
     }
 
-    /// Adds the rows of another run of the same workload.
-    package mutating func add(_ other: RuleOutcomes) { for i in rows.indices { rows[i].add(other.rows[i]) } }
+    /// Adds the requests of one key to a row, and their troubles to the story.
+    private mutating func count(_ requests: [SeenRequest], _ found: [Trouble?], in row: Int) {
+        rows[row].add(Row(requests, found))
+        let plans: [String?] = rows[row].plans.isEmpty ? [] : RuleOutcomes.plans(of: requests)
+        for i in rows[row].plans.indices {
+            let part: [Int] = requests.indices.filter { plans[$0] == rows[row].plans[i].name }
+            rows[row].plans[i].add(Row(part.map { requests[$0] }, part.map { found[$0] }))
+        }
+        for (request, kind) in zip(requests, found) {
+            if let kind { troubles.append((request.asked, kind, request.callers)) }
+            if kind != .unanswered, request.heard - request.asked > 1_000_000_000 {
+                troubles.append((request.asked, .late, request.callers))
+            }
+        }
+    }
 
     package mutating func removeRowsWithoutRequests() { rows.removeAll(where: \.isEmpty) }
 
@@ -97,14 +119,14 @@ package struct RuleOutcomes: Sendable {
     }
 
     /// Says what has gone wrong with each request of one key.
-    private mutating func judge(
+    private static func judge(
         _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), _ conditions: Schedule.Conditions,
         beside other: OtherUsage
     ) -> [Trouble?] {
         func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
         var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
 
-        for i in KeyExcess.find(in: requests, rule: limits.rule, quotas: quotas, conditions, beside: other) {
+        for i in KeyExcess.find(in: requests.map(\.asCommitted), rule: limits.rule, quotas: quotas, conditions, beside: other) {
             found[i] = .overLimit
         }
         // A refusal comes after all admissions that may have caused it.
@@ -114,13 +136,6 @@ package struct RuleOutcomes: Sendable {
         for i in requests.indices.sorted(by: { order[$0] < order[$1] })
         where found[i] == nil && requests[i].outcome != .shadowed {
             if ideal.isWronglyRefused(timely[i], rule: limits.rule, quotas: quotas(i)) { found[i] = .wronglyRefused }
-        }
-
-        for (request, kind) in zip(requests, found) {
-            if let kind { troubles.append((request.asked, kind, request.callers)) }
-            if kind != .unanswered, request.heard - request.asked > 1_000_000_000 {
-                troubles.append((request.asked, .late, request.callers))
-            }
         }
         return found
     }
@@ -156,21 +171,21 @@ package struct RuleOutcomes: Sendable {
             add(row, as: row.name)
             for plan in row.plans where !plan.isEmpty { add(plan, as: "  plan \(plan.name)") }
         }
-        let widths: [Int] = cells[0].indices.map { column in cells.map { $0[column].count }.max() ?? 0 }
         let unasked: [String] = rows.filter(\.isEmpty).map {
             "\($0.name) had no requests: give it a load, more seconds, or a sweep."
         }
-        let table: [String] = cells.map { line in
-            line.indices.map { column in
-                let space = String(repeating: " ", count: widths[column] - line[column].count)
-                return column == 0 ? line[column] + space : space + line[column]
-            }.joined(separator: "  ")
-        }
-        return (table + unasked).joined(separator: "\n")
+        return (TextTable.lines(of: cells) + unasked).joined(separator: "\n")
     }
 }
 
 extension SeenRequest {
+    /// A reservation has certainly taken only the tokens that it commits.
+    fileprivate var asCommitted: SeenRequest {
+        var request: SeenRequest = self
+        request.cost = used ?? cost
+        return request
+    }
+
     /// A fault holds requests up, and then they meet their limit all at once. Without it, they would have come in time.
     fileprivate var withoutDelayOfFaults: SeenRequest {
         var request: SeenRequest = self
