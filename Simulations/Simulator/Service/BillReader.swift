@@ -18,7 +18,8 @@ struct BillReader {
                 return nil
             }
             for entry in page.keys {
-                bill[String(decoding: entry.key, as: UTF8.self)] = entry.usage.reduce(Amount.zero) { $0 + $1.used }.value
+                bill[String(decoding: entry.key, as: UTF8.self)] =
+                    entry.usage.reduce(Amount.zero) { $0 + $1.used }.value
             }
             query.after = page.next
         } while query.after != nil

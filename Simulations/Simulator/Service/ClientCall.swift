@@ -73,14 +73,16 @@ struct ClientCall {
                 Answer(
                     decision: answer.decision, joint: answer.joint,
                     reservation: answer.joint?.reservation ?? reservation, isRemembered: usesID,
- turn: isRequest && !isUndo && answer.decision.isAllowed ? answer.decision.dueIn : 0))
+                    turn: isRequest && !isUndo && answer.decision.isAllowed ? answer.decision.dueIn : 0))
         }
     }
 
     /// Why no node takes such a call; nil if they do.
     func refusal(by directory: RuleDirectory) -> ForbiddenMove? {
         guard let found = resolved(by: directory) else { return nil }
-        do { try directory.checkMoves(by: call(for: found, within: nil, reservation: 1).request) } catch { return error }
+        do { try directory.checkMoves(by: call(for: found, within: nil, reservation: 1).request) } catch {
+            return error
+        }
         return nil
     }
 
@@ -100,7 +102,8 @@ struct ClientCall {
                 return nil
             }
             bucket.listsLimits = true
-            found.append(JointCall.Permit(bucket: bucket.with(priority), key: Array(permit.key.utf8), cost: permit.cost))
+            found.append(
+                JointCall.Permit(bucket: bucket.with(priority), key: Array(permit.key.utf8), cost: permit.cost))
         }
         return found
     }

@@ -1,11 +1,11 @@
 /// The most that a scenario accepts of one figure of its answer.
-package struct Expectation: Codable, Equatable, Sendable {
+package struct Expectation: Equatable, Sendable {
     /// The figures, by their names in a scenario.
-    package enum Subject: String, Codable, CaseIterable, Sendable {
+    package enum Subject: String, CaseIterable, Sendable {
         case failed, wronglyRefused, overLimit, wronglyBilled, medianWait, p99Wait, longestWait
     }
 
-    package enum Maximum: Codable, Equatable, Sendable {
+    package enum Maximum: Equatable, Sendable {
         /// A number of calls, or of tokens on the bill.
         case count(Int64)
         /// A part of all calls.

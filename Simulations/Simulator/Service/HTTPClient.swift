@@ -102,7 +102,8 @@ final class HTTPClient: ServiceClient {
     ) {
         let decision: Decision = answer.decision
         guard decision.outcome != .unavailable else {
-            return reply(decision.cause == .overloaded ? .overloaded : decision.cause?.isShortage == true ? .full : .undecided)
+            return reply(
+                decision.cause == .overloaded ? .overloaded : decision.cause?.isShortage == true ? .full : .undecided)
         }
         let verdict: Failover<ClientCall.Answer>.Reply = .verdict(answer, isIsolated: decision.isIsolated)
         guard answer.turn > 0 else { return reply(verdict) }

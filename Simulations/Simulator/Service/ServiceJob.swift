@@ -46,7 +46,9 @@ final class ServiceJob {
         let kind: ClientCall.Kind = reservation.map { .reserve(life: $0.work + ServiceJob.spareLife) } ?? .acquire
         let call = ClientCall(kind: kind, permits: permits, priority: priority, id: service.newID())
         client.ask(call) { [self] verdict in
-            for (place, i) in requests.enumerated() { hear(verdict, about: i, place: place, under: permits[place].rule) }
+            for (place, i) in requests.enumerated() {
+                hear(verdict, about: i, place: place, under: permits[place].rule)
+            }
             guard let answer = verdict?.answer else { return service.end(call: number, as: .failed) }
             guard answer.decision.isAllowed else { return service.end(call: number, as: .refused) }
             if let reservation { work(on: answer.reservation, of: permits, reservation) }
@@ -68,7 +70,9 @@ final class ServiceJob {
             let earliest: Int64 = answer.decision.isReplayed ? cluster.seen[i].asked : verdict.sent + answer.turn
             cluster.seen[i].due = min(earliest, cluster.time)...cluster.time
         }
-        if rule.isPlainRate { trace(cluster.seen[i], node: verdict?.node, isIsolated: verdict?.answer.decision.isIsolated) }
+        if rule.isPlainRate {
+            trace(cluster.seen[i], node: verdict?.node, isIsolated: verdict?.answer.decision.isIsolated)
+        }
     }
 
     private func trace(_ request: SeenRequest, node: Int?, isIsolated: Bool?) {
@@ -101,7 +105,10 @@ final class ServiceJob {
         let missing: [ClientCall.Permit] = zip(used, billed).filter { $0.cost > $1 }.map { permit, tokens in
             ClientCall.Permit(rule: permit.rule, key: permit.key, plan: permit.plan, cost: permit.cost - tokens)
         }
-        guard !missing.isEmpty else { return service.unsettled -= 1 }
+        guard !missing.isEmpty else {
+            service.unsettled -= 1
+            return
+        }
         client.deliver(ClientCall(kind: .charge, permits: missing, id: service.newID())) { [service] _ in
             service.unsettled -= 1
         }

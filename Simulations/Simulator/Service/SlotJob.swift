@@ -19,7 +19,8 @@ final class SlotJob {
         keepLease()
         client.after(max(0, end - cluster.time)) { [self] in
             guard cluster.time < leaseEnd else { return }
-            client.ask(slot: { [id] in .giveBack(id) }, within: min(leaseEnd - cluster.time, HTTPClient.timeout)) { _ in }
+            client.ask(slot: { [id] in .giveBack(id) }, within: min(leaseEnd - cluster.time, HTTPClient.timeout)) { _ in
+            }
         }
     }
 

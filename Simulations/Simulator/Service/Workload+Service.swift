@@ -2,9 +2,9 @@ package import MillraceLimiterCore
 
 extension Workload.Load {
     /// How a user's service makes the calls of a load.
-    package struct Service: Codable, Equatable, Sendable {
+    package struct Service: Equatable, Sendable {
         /// What a call asks for after the load's own rule. Only the rule, keys, plan and cost of these loads count.
-        package enum Further: Codable, Equatable, Sendable {
+        package enum Further: Equatable, Sendable {
             /// The call takes all permits, or none.
             case permits([Workload.Load])
             /// The rules are asked in order, until one refuses.
@@ -18,7 +18,7 @@ extension Workload.Load {
         }
 
         /// A call reserves its cost, works, and commits a part of it.
-        package struct Reservation: Codable, Equatable, Sendable {
+        package struct Reservation: Equatable, Sendable {
             /// How long the work takes, in nanoseconds.
             package var work: Int64
             package var usedPercent: Int
@@ -30,7 +30,7 @@ extension Workload.Load {
         }
 
         /// Processes with the Swift client, which share the load evenly.
-        package struct Embedded: Codable, Equatable, Sendable {
+        package struct Embedded: Equatable, Sendable {
             package var count: Int
             package var weight: Int
 

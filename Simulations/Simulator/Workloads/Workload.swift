@@ -129,7 +129,7 @@ package struct Workload: Equatable, Sendable {
     package var rules: [RuleTerms]
     package var loads: [Load]
     /// What the answer of a service must meet.
-    package var expectations: [Expectation]?
+    package var expectations: [Expectation] = []
 
     package init(name: String, rules: [RuleTerms], loads: [Load]) {
         self.name = name

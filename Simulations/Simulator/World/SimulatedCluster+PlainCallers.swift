@@ -100,7 +100,9 @@ extension SimulatedCluster {
             process.outputs.slotAnswers.removeAll { PlainCallers.numbers.contains($0.0) }
         }
         if !process.outputs.keyAnswers.isEmpty {
-            for (number, answer) in process.outputs.keyAnswers { plainCallers.keys.removeValue(forKey: number)?(answer) }
+            for (number, answer) in process.outputs.keyAnswers {
+                plainCallers.keys.removeValue(forKey: number)?(answer)
+            }
             process.outputs.keyAnswers.removeAll { PlainCallers.numbers.contains($0.0) }
         }
         for (_, number, answer) in process.outputs.plainAnswers {

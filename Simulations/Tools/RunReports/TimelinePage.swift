@@ -58,8 +58,10 @@ struct TimelinePage {
     private func header(_ title: String) -> String {
         let ofRun = [
             ("seed", "\(story.seed)"), ("profile", story.profile), ("nodes", "\(story.nodes)"),
-            ("length", Figures.span(end))]
-        let ofRequests = [("admitted", Figures.grouped(Int64(tally.admitted))),
+            ("length", Figures.span(end)),
+        ]
+        let ofRequests = [
+            ("admitted", Figures.grouped(Int64(tally.admitted))),
             ("refused", Figures.grouped(Int64(tally.refused))),
             ("without an answer", Figures.grouped(Int64(tally.unavailable))),
             ("faults", Figures.grouped(Int64(story.lines.count { $0.event == "fault" }))),

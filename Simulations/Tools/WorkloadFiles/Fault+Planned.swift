@@ -120,8 +120,7 @@ extension Fault.Target {
             case .group(let nodes, let zone): .group(nodes.map { $0 - 1 }, zone: zone)
             case .all: .group(Array(0..<scenario.nodes), zone: nil)
             case .leader: .leader
-            case .owner(let load):
-                .owner(load: scenario.loads[..<load].flatMap { $0.simulated(nodes: scenario.nodes) }.count)
+            case .owner(let load): .owner(load: load)
             case .moment(.nextWriter): .writing
             case .moment(.nextVoter): .voting
             case .moment(.nextCommitter): .committing

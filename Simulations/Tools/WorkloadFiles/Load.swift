@@ -1,4 +1,6 @@
-/// Requests for the keys of one rule.
+package import MillraceSimulator
+
+/// An entry of a scenario's `load`.
 package struct Load: Sendable, Equatable {
     /// When requests arrive, and how they spread over the nodes.
     package enum Pattern: Sendable, Equatable {
@@ -7,8 +9,7 @@ package struct Load: Sendable, Equatable {
         /// In addition to `perSecond` steady requests, `of` requests at once over all nodes, about every `every`
         /// nanoseconds.
         case bursts(every: Int64, of: Int64)
-        /// The same as ``steady``, but nearly all requests for one key arrive at one node. Different keys have
-        /// different nodes.
+        /// The same as ``steady``, but the requests stay at one node while that answers.
         case hot
     }
 
@@ -40,6 +41,8 @@ package struct Load: Sendable, Equatable {
     package var key: String?
     /// How long a caller keeps its slot, in nanoseconds; nil if the rule has no slots.
     package var work: Int64?
+    /// Its further permits, its reservations and its embedded clients.
+    package var service = Workload.Load.Service()
     /// Whether `perSecond` and the bursts are those of each node, as in saved schedules.
     package var isPerNode: Bool = false
     /// Whether it would use up an ideal bucket, so that a healed cluster must grant nearly the whole rate.
@@ -57,14 +60,14 @@ package struct Load: Sendable, Equatable {
         self.at = at
     }
 
-    /// The maximum number of requests in this many seconds.
+    /// The maximum number of requests in this many seconds. Each permit of a call is one.
     package func requests(in seconds: Int, nodes: Int) -> Int64 {
         // This cannot overflow, because every factor has a limit.
         var requests = Int64((perSecond * Double(seconds)).rounded(.up))
         if case .bursts(let every, let of) = pattern {
             requests += (Int64(seconds) * 1_000_000_000 / every + 1) * of
         }
-        return requests * Int64(isPerNode ? arrivals(of: nodes) : 1)
+        return requests * Int64(isPerNode ? arrivals(of: nodes) : simulated.parts.count)
     }
 
     /// The number of nodes at which its requests arrive.

@@ -1,23 +1,32 @@
 import MillraceFaultFiles
 import MillraceLimiterCore
 import MillraceRuleFiles
+import MillraceSimulator
 
 /// Reads the field `load` of a scenario.
 struct LoadReader {
     private static let fields: [String] = [
-        "rule", "keys", "perSecond", "cost", "pattern", "at", "critical", "plan", "key", "work", "perNode",
-        "overDemand",
+        "rule", "permits", "chain", "keys", "perSecond", "cost", "pattern", "at", "critical", "plan", "key", "work",
+        "reserve", "embedded", "weight", "perNode", "overDemand",
     ]
 
-    /// It has the problems so far.
-    var reader: RuleReader
+    private var permits: PermitReader
     /// Where the file begins.
-    let root: Position
-    /// The rules that could be read, by name.
-    let rules: [String: Rule]
-    /// The names of all rules in the file, including those with problems.
-    let names: [String]
-    let nodes: Int
+    private let root: Position
+    private let nodes: Int
+
+    /// It has the problems so far.
+    private(set) var reader: RuleReader {
+        get { permits.reader }
+        set { permits.reader = newValue }
+    }
+
+    private var rules: [String: Rule] { permits.rules }
+
+    /// `rules` are those that could be read, and `names` include those with problems.
+    init(reader: RuleReader, root: Position, rules: [String: Rule], names: [String], nodes: Int) {
+        (permits, self.root, self.nodes) = (PermitReader(reader: reader, rules: rules, names: names), root, nodes)
+    }
 
     mutating func loads(_ node: Document?) -> [(load: Load, position: Position)]? {
         guard let node else {
@@ -48,28 +57,69 @@ struct LoadReader {
 
     private mutating func load(_ node: Document, path: String) -> Load? {
         guard let fields = reader.fields(of: node, path: path, known: LoadReader.fields) else { return nil }
-        let rule = rule(fields["rule"], of: node, path: path)
-        let keys: Int64? = fields["keys"].map { self.keys($0, path: path) } ?? 1
+        let asked: Workload.Load? = permits.read(fields, of: node, path: path)
         let pattern = fields["pattern"].map { self.pattern($0, path: path) } ?? .steady
         let perSecond: Double? =
             fields["perNode"].map { perNode($0, isAlone: fields["perSecond"] == nil, path: path) }
             ?? perSecond(fields["perSecond"], of: node, pattern: pattern, path: path)
-        let cost = cost(fields["cost"], path: path)
         let at: Load.Arrival? = fields["at"].map { arrival($0, pattern: pattern, path: path) } ?? .all
-        let critical = fields["critical"].map { self.critical($0, rule: rule, path: path) } ?? 0
-        guard let rule, let keys, let pattern, let perSecond, let cost, let at, let critical else { return nil }
-        var load = Load(rule: rule, keys: Int(keys), perSecond: perSecond, cost: cost, pattern: pattern, at: at)
-        load.criticalPercent = critical
+        let critical = fields["critical"].map { self.critical($0, of: asked, path: path) } ?? 0
+        let embedded: Workload.Load.Service.Embedded? = embedded(fields, path: path)
+        guard let asked, let pattern, let perSecond, let at, let critical else { return nil }
+        var load = Load(
+            rule: asked.rule, keys: asked.keys, perSecond: perSecond, cost: asked.minimumCost...asked.maximumCost,
+            pattern: pattern, at: at)
+        (load.key, load.plan, load.criticalPercent) = (asked.keyName, asked.plan, critical)
+        (load.service.further, load.service.embedded) = (asked.service?.further, embedded)
         load.isPerNode = fields["perNode"] != nil
         load.isOverDemand =
             fields["overDemand"].map { Measure.flag.read($0, path: path, name: "overDemand", reader: &reader) } == 1
-        load.key = fields["key"].flatMap { key($0, of: load, path: path) }
-        guard let known = rules[rule] else { return load }
-        load.plan = fields["plan"].flatMap { plan($0, of: known, path: path) }
-        // Saved schedules also ask for more than a burst.
-        if let node = fields["cost"], !load.isPerNode { check(cost: node, of: load, by: known, path: path) }
-        load.work = work(fields["work"], of: node, rule: known, path: path)
+        guard let known = rules[load.rule] else { return load }
+        if fields["rule"] != nil || fields["work"] != nil {
+            load.work = work(fields["work"], of: node, rule: known, path: path)
+        }
+        load.service.reservation = fields["reserve"].flatMap { reservation($0, path: path) }
+        if let problem = LoadReader.conflict(in: load, under: known) {
+            reader.report(fields[problem.field]!.position, "\(path): field '\(problem.field)' \(problem.text)")
+        }
         return load
+    }
+
+    /// A field of a load that does not fit its others.
+    private static func conflict(in load: Load, under rule: Rule) -> (field: String, text: String)? {
+        if load.isPerNode, !rule.isPlainRate || load.service != Workload.Load.Service() {
+            return ("perNode", "is only for single requests under a plain rate: write 'perSecond'")
+        }
+        if load.service.embedded != nil, load.at != .all || load.pattern == .hot {
+            return ("embedded", "lets the clients choose their nodes: omit 'at' and pattern: hot")
+        }
+        guard load.service.reservation != nil else { return nil }
+        if case .chain = load.service.further { return ("reserve", "does not work with a chain: write 'permits'") }
+        return rule.concurrency == nil ? nil : ("reserve", "is for rules without 'concurrency': omit it")
+    }
+
+    private mutating func embedded(_ fields: [String: Document], path: String) -> Workload.Load.Service.Embedded? {
+        let weight: Int64? = fields["weight"].flatMap { reader.integer($0, path: path, name: "weight", range: 1...100) }
+        guard let node = fields["embedded"] else {
+            if let node = fields["weight"] {
+                reader.report(node.position, "\(path): field 'weight' is that of embedded clients: add embedded: 1")
+            }
+            return nil
+        }
+        return reader.integer(node, path: path, name: "embedded", range: 1...Int64(Scenario.maximumClients))
+            .map { Workload.Load.Service.Embedded(count: Int($0), weight: Int(weight ?? 1)) }
+    }
+
+    private mutating func reservation(_ node: Document, path: String) -> Workload.Load.Service.Reservation? {
+        let path: String = "\(path): field 'reserve'"
+        guard let fields = reader.fields(of: node, path: path, known: ["for", "use"]) else { return nil }
+        if fields["for"] == nil { reader.report(node.position, "\(path): 'for' is missing: write {for: 2s, use: 60%}") }
+        let work: Int64? = fields["for"].flatMap {
+            Measure.time(Scenario.reservationTimes).read($0, path: path, name: "for", reader: &reader)
+        }
+        let used: Int? = fields["use"].map { reader.percentage($0, path: path, name: "use", range: 0...100) } ?? 100
+        guard let work, let used else { return nil }
+        return Workload.Load.Service.Reservation(work: work, usedPercent: used)
     }
 
     private mutating func arrival(_ node: Document, pattern: Load.Pattern?, path: String) -> Load.Arrival? {
@@ -99,32 +149,6 @@ struct LoadReader {
         return nil
     }
 
-    private mutating func keys(_ node: Document, path: String) -> Int64? {
-        guard reader.text(node)?.first?.isLetter == true else {
-            return reader.integer(node, path: path, name: "keys", range: 1...Scenario.maximumKeys)
-        }
-        reader.report(
-            node.position, "\(path): field 'keys': found \(node.summary); expected a number: 'key' takes a name")
-        return nil
-    }
-
-    private mutating func key(_ node: Document, of load: Load, path: String) -> String? {
-        guard let key = reader.text(node), (1...Rule.maximumKeyBytes).contains(key.utf8.count) else {
-            reader.report(
-                node.position,
-                "\(path): field 'key': found \(node.summary); expected 1 to \(Rule.maximumKeyBytes) bytes")
-            return nil
-        }
-        if load.keys > 1 { reader.report(node.position, "\(path): field 'key' names the only key: omit 'keys'") }
-        return key
-    }
-
-    private mutating func plan(_ node: Document, of rule: Rule, path: String) -> String? {
-        guard rule.plans.isEmpty else { return reader.word(node, name: "plan", path: path, of: rule.plans.map(\.name)) }
-        reader.report(node.position, "\(path): field 'plan': rule '\(rule.name)' has no plans: add some, or omit it")
-        return nil
-    }
-
     private mutating func work(_ node: Document?, of load: Document, rule: Rule, path: String) -> Int64? {
         switch (node, rule.concurrency) {
         case (let node?, _?): return reader.duration(node, path: path, name: "work", range: Scenario.workTimes)
@@ -138,9 +162,10 @@ struct LoadReader {
     }
 
     /// How many of the requests are critical.
-    private mutating func critical(_ node: Document, rule: String?, path: String) -> Int? {
+    private mutating func critical(_ node: Document, of load: Workload.Load?, path: String) -> Int? {
         guard let percent = reader.percentage(node, path: path, name: "critical", range: 0...100) else { return nil }
-        if percent > 0, let rule, let rule = rules[rule], rule.reserveForCritical == 0 {
+        let asked: [Rule] = load?.parts.compactMap { rules[$0.rule] } ?? []
+        if percent > 0, let rule = asked.first, asked.allSatisfy({ $0.reserveForCritical == 0 }) {
             reader.report(
                 node.position,
                 "\(path): field 'critical': rule '\(rule.name)' keeps nothing for critical requests, so they are like all "
@@ -148,27 +173,6 @@ struct LoadReader {
             return nil
         }
         return percent
-    }
-
-    private mutating func rule(_ node: Document?, of load: Document, path: String) -> String? {
-        guard let node else {
-            reader.report(load.position, "\(path): field 'rule' is missing: write the name of one of the rules")
-            return nil
-        }
-        guard let name = reader.text(node) else {
-            reader.report(node.position, "\(path): field 'rule': found \(node.summary); expected the name of a rule")
-            return nil
-        }
-        guard names.contains(name) else {
-            let hint = reader.hint(name, among: names)
-            let some = names.prefix(5).joined(separator: ", ") + (names.count > 5 ? ", …" : "")
-            reader.report(
-                node.position,
-                "\(path): field 'rule': no rule has the name '\(Document.excerpt(name))'\(hint); "
-                    + (names.isEmpty ? "the file has no rules" : "rules: \(some)"))
-            return nil
-        }
-        return name
     }
 
     private mutating func perSecond(
@@ -193,58 +197,6 @@ struct LoadReader {
         if pattern == nil { return nil }
         reader.report(load.position, "\(path): field 'perSecond' is missing: write perSecond: 300")
         return nil
-    }
-
-    private mutating func cost(_ node: Document?, path: String) -> ClosedRange<Int64>? {
-        guard let node else { return 1...1 }
-        let range: ClosedRange<Int64>
-        if case .map = node.content {
-            let path = "\(path): field 'cost'"
-            guard let fields = reader.fields(of: node, path: path, known: ["from", "to"]) else { return nil }
-            for missing in ["from", "to"] where fields[missing] == nil {
-                reader.report(node.position, "\(path): '\(missing)' is missing: write {from: 1, to: 5}")
-            }
-            let from = fields["from"].flatMap {
-                reader.integer($0, path: path, name: "from", range: 1...reader.maximumBurst)
-            }
-            let to = fields["to"].flatMap {
-                reader.integer($0, path: path, name: "to", range: 1...reader.maximumBurst)
-            }
-            guard let from, let to else { return nil }
-            guard from <= to else {
-                reader.report(node.position, "\(path): found from \(from) to \(to); expected 'from' to be at most 'to'")
-                return nil
-            }
-            range = from...to
-        } else if case .bare = node.content {
-            guard let cost = reader.integer(node, path: path, name: "cost", range: 1...reader.maximumBurst) else {
-                return nil
-            }
-            range = cost...cost
-        } else {
-            reader.report(
-                node.position,
-                "\(path): field 'cost': found \(node.summary); expected a whole number or {from: 1, to: 5}")
-            return nil
-        }
-        return range
-    }
-
-    /// Reports a cost that is beyond the burst of every key of a load.
-    private mutating func check(cost node: Document, of load: Load, by rule: Rule, path: String) {
-        let policy = AccountPolicy(rule)
-        let named: AccountPolicy.Tier = policy.tiers.first { $0.name == load.plan } ?? policy.tiers[0]
-        // A key of its own may have an override, or the plan of its address.
-        let tiers: [AccountPolicy.Tier] = load.key == nil ? [named] : policy.tiers
-        let limits: [Limit?] = tiers.map(\.limit) + rule.overrides.map(\.limit)
-        guard let burst = named.limit?.burst,
-            limits.allSatisfy({ $0 != nil && $0!.time(of: load.cost.upperBound) == nil })
-        else { return }
-        let owner: String = (named.name.map { "plan '\($0)' of " } ?? "") + "rule '\(rule.name)'"
-        reader.report(
-            node.position,
-            "\(path): field 'cost': \(load.cost.upperBound) is more than \(owner) can ever admit at once "
-                + "(burst \(burst)): lower the cost or raise the burst")
     }
 
     private mutating func pattern(_ node: Document, path: String) -> Load.Pattern? {
@@ -290,9 +242,20 @@ struct LoadReader {
     mutating func check(_ loads: [(load: Load, position: Position)], seconds: Int) {
         var keys: Int64 = 0
         var requests: Int64 = 0
+        var clients: Int = 0
         for (i, (load, position)) in loads.enumerated() {
-            let (oldKeys, oldRequests) = (keys, requests)
-            keys += Int64(load.keys)
+            if load.isPerNode != loads[0].load.isPerNode, loads[i - 1].load.isPerNode == loads[0].load.isPerNode {
+                reader.report(position, "load[\(i)]: only some loads have 'perNode': write 'perSecond' in all")
+            }
+            let (oldKeys, oldRequests, oldClients) = (keys, requests, clients)
+            keys += load.simulated.parts.reduce(0) { $0 + Int64($1.keys) }
+            clients += load.service.embedded?.count ?? 0
+            if oldClients <= Scenario.maximumClients, clients > Scenario.maximumClients {
+                reader.report(
+                    position,
+                    "load[\(i)]: with this load there are \(clients) embedded clients, and the maximum is "
+                        + "\(Scenario.maximumClients) in all: lower 'embedded'")
+            }
             requests += load.requests(in: seconds, nodes: nodes)
             // Report only the load that crosses the limit.
             if oldKeys <= Scenario.maximumKeys, keys > Scenario.maximumKeys {

@@ -32,6 +32,7 @@ package struct Scenario: Sendable, Equatable {
     package var loads: [Load]
     /// Exactly the faults of a run; nil for a storm.
     package var faults: [PlannedFault]?
+    package var expectations: [Expectation] = []
     package var seed: UInt64?
     package var conditions: Schedule.Conditions = .ofUsers
 
@@ -74,6 +75,10 @@ package struct Scenario: Sendable, Equatable {
     package static let burstEvery: ClosedRange<Int64> = 1_000_000...3_600_000_000_000
     /// How long a request may keep a slot, in nanoseconds.
     package static let workTimes: ClosedRange<Int64> = 1_000_000...3_600_000_000_000
+    /// How long the work of a reservation may take, in nanoseconds.
+    package static let reservationTimes: ClosedRange<Int64> = 1_000_000...1_800_000_000_000
+    /// The maximum number of embedded clients in all loads together.
+    package static let maximumClients: Int = 100
     /// The valid values of `profile`.
     package static let profiles = ["calm", "lossy", "split", "disk", "clock", "all"]
 

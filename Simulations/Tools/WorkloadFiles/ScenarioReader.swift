@@ -40,6 +40,13 @@ struct ScenarioReader {
             scenario.rules = rules(fields["rules"])
             scenario.loads = loads(of: scenario, checksTotals: time != nil)
         }
+        if let node = fields["expect"] {
+            scenario.expectations = ExpectationReader.read(node, reader: &reader)
+            if scenario.conditions.flood != nil || scenario.loads.contains(where: \.isPerNode) {
+                reader.report(
+                    node.position, "the file: field 'expect' needs loads with 'perSecond': write that, or omit it")
+            }
+        }
         FaultCheck(scenario, ruleNames: ruleNames, loads: fields["load"]?.items.count ?? 0).run(&reader)
         return scenario
     }

@@ -25,6 +25,7 @@ extension Schedule {
             block("zones", zones, prefix: "") + block("conditions", ConditionFields.lines(of: conditions), prefix: "")
         if !workload.rules.isEmpty { text += RuleFile.yaml(try workload.rules.map { try $0.rule() }) }
         text += block("load", workload.loads.map(\.line))
+        if !workload.expectations.isEmpty { text += "expect: \(ExpectationReader.text(of: workload.expectations))\n" }
         return text + (planned.isEmpty ? "faults: []\n" : block("faults", planned.map(\.line)))
     }
 }

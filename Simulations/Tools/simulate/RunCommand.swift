@@ -6,44 +6,35 @@ import MillraceWorkloadFiles
 
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "One seed.",
+        commandName: "run", abstract: "One seed, or a scenario of your own.",
         discussion: """
-            A file for --workload has your own rules and traffic:
+            A file for --workload is a scenario, with your own rules, load and faults:
 
-              nodes: 3        # or 5
-              seconds: 4      # of faults; by default 20
-              profile: split  # or calm, lossy, disk, clock; by default all
-              rules:          # any that a node takes
-                - {name: api, quota: 50/day, plans: {pro: {rate: 20/s}}}
+              nodes: 5
+              seconds: 60
+              zones: {a: [1, 2], b: [3, 4], c: [5]}
+              rules:
+                - {name: api, rate: 10/s, quota: 10000/month}
               load:
-                - {rule: api, keys: 2, perSecond: 10}
-                - {rule: api, plan: pro, perSecond: 15}
+                - {rule: api, keys: 200, perSecond: 200}
+              faults:
+                - {at: 5s, for: 20s, powerLoss: a}
+              expect: {failed: 0, wronglyBilled: 0, longestWait: 5s}
 
-            A load can have these fields:
-
-              perSecond  requests over all nodes and keys, at random times: 300 or 0.5
-              keys       the number of keys, by default 1
-              key        the only key, for an override or an address
-              plan       the plan that the requests name
-              cost       by default 1; or {from: 1, to: 5}
-              pattern    steady (the default), hot (a key stays at one node), or
-                         {bursts: {every: 1s, of: 50}}: 50 at once over all nodes,
-                         about once a second, beside any perSecond
-              at         all nodes, or one
-              critical   such as 10%, if the rule has reserveForCritical
-              work       how long a request keeps its slot, such as 200ms, if the
-                         rule has concurrency
+            The answer is what your service would see. If it is not as expected, the exit code is 1. \
+            docs/reference/scenarios.md has all fields.
             """)
 
-    @Option(help: "The seed. It decides everything in the run.")
-    var seed: UInt64
+    @Option(help: "The seed. It decides everything in the run. By default, the scenario's, or 1.")
+    var seed: UInt64?
 
     @OptionGroup var choice: Choice
     @OptionGroup var reports: ReportOptions
 
     func run() async throws {
         try reports.plantBug()
-        try reports.tell(choice.maker()(seed))
+        let scenario: Scenario? = try choice.scenario()
+        try reports.tell(choice.maker(of: scenario)(seed ?? scenario?.seed ?? 1))
     }
 }
 
@@ -72,6 +63,9 @@ struct ReportOptions: ParsableArguments {
     @Option(help: "Draw the run as a page, in this one file.")
     var html: String?
 
+    @Option(help: "Write the answer of a scenario to this file, as JSON.")
+    var json: String?
+
     @Flag(help: "Tell each fault, and what it has done to the cluster and its callers.")
     var story = false
 
@@ -85,32 +79,46 @@ struct ReportOptions: ParsableArguments {
     }
 
     func tell(_ schedule: Schedule, tellsAlways: Bool = false) throws {
-        say(
-            "seed \(schedule.seed), profile \(schedule.profile), \(schedule.nodes) nodes, workload \(schedule.workload.name), "
-                + "\(schedule.faults.count) faults planned"
-                + (schedule.label.map { "; outside the promise: \($0)" } ?? ""))
+        guard json == nil || schedule.workload.isService else {
+            throw ValidationError("--json writes the answer of a scenario: name one with --workload")
+        }
+        say(ReportOptions.heading(of: schedule) + (schedule.label.map { "; outside the promise: \($0)" } ?? ""))
         if let save { try ScheduleFile.write(schedule, to: save) }
         let began = processorSeconds()
         let result = try Run.run(
             schedule, keepsTrace: trace != nil || html != nil || story || tellsAlways, keepsRequests: true)
+        let answer: ServiceAnswer? = try ServiceAnswer(result)
         let took = processorSeconds() - began
         if let trace { try TraceFile.write(result, to: trace) }
-        if let html { try TextFile.write(timelineHTML(Story(result)), to: html) }
-        let outcomes = try RuleOutcomes(of: result.requests, in: schedule)
+        if let html { try TextFile.write(timelineHTML(Story(result, answer: answer)), to: html) }
+        if let json, let answer { try TextFile.write(answer.json, to: json) }
+        let outcomes: RuleOutcomes = try answer?.outcomes ?? RuleOutcomes(of: result.requests, in: schedule)
         if story || tellsAlways {
             say("\n" + FaultStory(result, outcomes).text)
             if !result.isFine { say("\n" + narrative(Story(result), maximumCount: 60)) }
         }
-        say("\n" + outcomes.text + "\n")
+        say("\n" + ([answer?.text ?? outcomes.text] + (answer?.verdict ?? [])).joined(separator: "\n") + "\n")
         for violation in result.violations.prefix(20) {
             say("  \(violation.time / 1_000_000) ms: \(violation.invariant): \(violation.what)")
         }
         let simulated = Double(result.simulatedNanoseconds) / 1e9
+        let isFine: Bool = result.isFine && answer?.misses.isEmpty != false
         say(
-            "\(result.isFine ? "ok" : "FAILED"): hash \(String(result.hash, radix: 16)), \(result.events) events, "
+            "\(isFine ? "ok" : "FAILED"): hash \(String(result.hash, radix: 16)), \(result.events) events, "
                 + String(
                     format: "%.1f simulated seconds in %.2f s of a core (%.0f per second)", simulated, took,
                     simulated / took))
-        if !result.isFine { throw ExitCode(1) }
+        if !isFine { throw ExitCode(1) }
+    }
+
+    private static func heading(of schedule: Schedule) -> String {
+        let faults: String = Figures.count(schedule.faults.count, "fault")
+        guard schedule.workload.isService else {
+            return "seed \(schedule.seed), profile \(schedule.profile), \(schedule.nodes) nodes, "
+                + "workload \(schedule.workload.name), \(faults) planned"
+        }
+        return "\(schedule.workload.name), seed \(schedule.seed): \(schedule.nodes) nodes, "
+            + "\(Figures.span(schedule.faultTime)), \(faults)"
+            + (schedule.profile == Scenario.exactProfile ? "" : " of profile \(schedule.profile)")
     }
 }

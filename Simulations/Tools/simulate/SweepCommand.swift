@@ -20,6 +20,9 @@ struct SweepCommand: AsyncParsableCommand {
 
     @OptionGroup var choice: Choice
 
+    /// What stands for the invariant if a scenario's answer is not as expected.
+    fileprivate static let expectation: String = "not as expected"
+
     func validate() throws {
         guard let range = SweepCommand.range(seeds), range.count <= 10_000_000 else {
             throw ValidationError(
@@ -47,9 +50,12 @@ struct SweepCommand: AsyncParsableCommand {
                 group.addTask {
                     var summary = Sweep.Summary()
                     for seed in stride(from: range.lowerBound + job, through: range.upperBound, by: Int(jobs)) {
-                        var result = try Run.run(schedule(seed), keepsRequests: isUsers)
-                        if isUsers {
-                            await progress.add(try RuleOutcomes(of: result.requests, in: result.schedule), of: seed)
+                        var result = try Run.run(schedule(seed))
+                        if let answer = try ServiceAnswer(result) {
+                            result.violations += answer.misses.map {
+                                .init(time: result.simulatedNanoseconds, invariant: SweepCommand.expectation, what: $0)
+                            }
+                            await progress.add(answer, of: seed)
                         }
                         if twice {
                             let again = try Run.run(schedule(seed)).hash
@@ -69,8 +75,11 @@ struct SweepCommand: AsyncParsableCommand {
         }
         await progress.end()
         let profile: String = schedule(range.lowerBound).profile
-        if let outcomes = await progress.outcomes {
-            say("\(outcomes.text)\n\nThe longest pause is in `run --seed \(await progress.worst.seed) --story`.")
+        if let answer = await progress.answer {
+            say(answer.text)
+            say(
+                "Counts are sums, and each wait is the worst seed's. The longest is in `run --seed \(await progress.worst.seed) --story`.\n"
+            )
         }
         report(summary, profile: profile, took: Date().timeIntervalSince(began))
         // A user's workload need not reach all parts of the product.
@@ -109,26 +118,24 @@ struct SweepCommand: AsyncParsableCommand {
 private actor SweepProgress {
     private let progress: CommandProgress
     private var failed = 0
-    /// The sum of all runs, for a user's workload.
-    private(set) var outcomes: RuleOutcomes?
-    private(set) var worst: (pause: Int64, seed: UInt64) = (0, 0)
+    /// The sum of all runs, for a scenario.
+    private(set) var answer: ServiceAnswer?
+    private(set) var worst: (wait: Int64, seed: UInt64) = (0, 0)
 
     init(total: Int) { progress = CommandProgress("sweep", total: total) }
 
     func add(_ result: Run.Result) {
         if let first = result.violations.first {
             failed += 1
-            progress.say(
-                "seed \(result.schedule.seed) FAILED at \(first.time / 1_000_000) ms: \(first.invariant): \(first.what)"
-            )
+            let when: String = first.invariant == SweepCommand.expectation ? "" : " at \(first.time / 1_000_000) ms"
+            progress.say("seed \(result.schedule.seed) FAILED\(when): \(first.invariant): \(first.what)")
         }
         progress.advance("\(failed) failed")
     }
 
-    func add(_ more: RuleOutcomes, of seed: UInt64) {
-        if outcomes == nil { outcomes = more } else { outcomes!.add(more) }
-        let pause: Int64 = more.rows.map(\.longestPause).max() ?? 0
-        if (pause, seed) > worst { worst = (pause, seed) }
+    func add(_ more: ServiceAnswer, of seed: UInt64) {
+        if answer == nil { answer = more } else { answer!.add(more) }
+        if (more.total.longestWait, seed) > worst { worst = (more.total.longestWait, seed) }
     }
 
     func end() { progress.end() }

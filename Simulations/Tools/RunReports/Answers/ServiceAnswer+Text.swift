@@ -30,7 +30,8 @@ extension ServiceAnswer {
     var sentences: [String] {
         var lines: [String] = []
         if rows.count > ServiceAnswer.maximumRows {
-            lines.append("These \(ServiceAnswer.maximumRows) of \(rows.count) loads have suffered most. --json has all.")
+            lines.append(
+                "These \(ServiceAnswer.maximumRows) of \(rows.count) loads have suffered most. --json has all.")
         }
         if let unasked = rows.first(where: { $0.figures.calls == 0 }) {
             lines.append("\(unasked.name) has made no calls: give it more seconds, or sweep over seeds.")
@@ -39,7 +40,8 @@ extension ServiceAnswer {
         lines += ordered.prefix(ServiceAnswer.maximumBills).map(\.sentence)
         let others: ArraySlice<BillCheck> = ordered.dropFirst(ServiceAnswer.maximumBills)
         if !others.isEmpty {
-            lines.append("Of \(Figures.count(others.count, "other bill")), \(others.count(where: \.isExact)) equal the calls.")
+            lines.append(
+                "Of \(Figures.count(others.count, "other bill")), \(others.count(where: \.isExact)) equal the calls.")
         }
         return bills.isEmpty ? lines + ["No load has a bill to compare."] : lines
     }

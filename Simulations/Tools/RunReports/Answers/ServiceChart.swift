@@ -8,7 +8,10 @@ extension Drawing {
         let top: Double = y
         stack(
             "calls a second", of: answer,
-            [("admitted", "admitted", \.admitted), ("refused", "turned-away", \.refused), ("failed", "failed", \.failed)])
+            [
+                ("admitted", "admitted", \.admitted), ("refused", "turned-away", \.refused),
+                ("failed", "failed", \.failed),
+            ])
         stack(
             "harmed, a second", of: answer,
             [

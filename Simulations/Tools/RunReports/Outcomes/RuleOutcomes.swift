@@ -126,7 +126,9 @@ package struct RuleOutcomes: Sendable {
         func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
         var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
 
-        for i in KeyExcess.find(in: requests.map(\.asCommitted), rule: limits.rule, quotas: quotas, conditions, beside: other) {
+        for i in KeyExcess.find(
+            in: requests.map(\.asCommitted), rule: limits.rule, quotas: quotas, conditions, beside: other)
+        {
             found[i] = .overLimit
         }
         // A refusal comes after all admissions that may have caused it.
