@@ -12,7 +12,8 @@ import Testing
     /// A run without faults, in which each rule has one key with six requests a second.
     private func schedule(_ text: String) throws -> Schedule {
         let rules: [Rule] = try RuleFile.parse("rules: [\(text)]", file: "r.yaml")
-        var loads: [Workload.Load] = rules.map { Workload.Load($0.name, perSecond: 2) }
+        var loads: [Workload.Load] = rules.map { Workload.Load($0.name, perSecond: 6) }
+        for i in loads.indices { loads[i].service = Workload.Load.Service() }
         for i in loads.indices { (loads[i].plan, loads[i].work) = (rules[i].plans.first?.name, 60_000 * ms) }
         let workload = Workload(name: "w", rules: rules.map { .init($0) }, loads: loads)
         return Profile.calm.schedule(seed: 1, nodes: 3, seconds: 5, workload: workload).forUsers
@@ -64,7 +65,7 @@ import Testing
 
     @Test func eachRequestOfAKeyCountsUnderItsOwnPlan() throws {
         var schedule: Schedule = try schedule("{name: r, rate: 2/s, plans: {pro: {rate: 40/s}}}")
-        schedule.workload.loads.append(Workload.Load("r", perSecond: 4))
+        schedule.workload.loads.append(Workload.Load("r", perSecond: 12))
         for i in 0..<2 { schedule.workload.loads[i].keyName = "ann" }
         let requests: [SeenRequest] = try Run.run(schedule, keepsRequests: true).requests
         let row = try RuleOutcomes(of: requests, in: schedule).rows[0]
@@ -73,12 +74,12 @@ import Testing
         #expect(row.plans[0].admitted > 0 && row.plans[0].admitted < row.admitted)
     }
 
-    @Test func theNodesShareEachBurst() throws {
+    @Test func theCallsOfABurstComeAtOnce() throws {
         var schedule: Schedule = try schedule("{name: r, quota: 1000/day}")
-        schedule.workload.loads = [Workload.Load("r", perSecond: 0, pattern: .bursts(every: 1_000 * ms, of: 10))]
-        schedule.workload.loads[0].sharesBursts = true
+        schedule.workload.loads[0].perSecond = 0
+        schedule.workload.loads[0].pattern = .bursts(every: 1_000 * ms, of: 10)
         let bursts = Dictionary(grouping: try Run.run(schedule, keepsRequests: true).requests, by: \.asked)
-        #expect(Set(bursts.values.map(\.count)) == [10] && (8...20).contains(bursts.count))
+        #expect(Set(bursts.values.map(\.count)) == [10] && (3...10).contains(bursts.count))
     }
 
     @Test func aWorkloadIsNoFileOfRules() {
@@ -138,7 +139,9 @@ import Testing
         schedule.faults = [Fault(at: 2_000 * ms, kind: .stopEverybody, target: .leader, duration: 1 * ms)]
         let result = try Run.run(schedule, keepsRequests: true)
         #expect(result.isFine, "\(result.violations)")
-        #expect(result.requests.contains { $0.outcome == .unanswered && $0.due != nil })
+        let stop: Int64 = try #require(result.service).start + 2_000 * ms
+        // Its client has asked again.
+        #expect(result.requests.contains { $0.asked < stop && $0.heard > stop })
         #expect(try RuleOutcomes(of: result.requests, in: schedule).rows[0].overLimit == 0)
     }
 
@@ -154,15 +157,12 @@ import Testing
         let outcomes = try RuleOutcomes(of: result.requests, in: schedule)
         #expect(outcomes.rows.map { $0.overLimit > 0 } == [false, false, true, true], "\(outcomes.text)")
         #expect(outcomes.rows.prefix(2).map(\.admitted) == [4, 2], "\(outcomes.text)")
-        var twice: RuleOutcomes = outcomes
-        twice.add(outcomes)
-        #expect(twice.text.contains(#/\nstrict +8 .*\n  plan pro +8 /#), "\(twice.text)")
-        #expect(twice.rows.map(\.longestPause) == outcomes.rows.map(\.longestPause))
+        #expect(outcomes.text.contains(#/\nstrict +4 .*\n  plan pro +4 /#), "\(outcomes.text)")
         let story: String = FaultStory(result, outcomes).text
         let effects = try #require(story.firstMatch(of: #/(?s)\(the leader\) is cut off from the others for 3.5 s.*/#))
             .0
         for words in [
-            "is elected leader", "keys move to new owners", "Callers of open see", "unanswered requests",
+            "is elected leader", "keys move to new owners", "Callers of open see", "late answer",
             "excess admission",
         ] {
             #expect(effects.contains(words), "\(story)")

@@ -33,7 +33,7 @@ package struct BillCheck: Equatable, Sendable {
     var sentence: String {
         let tokens: String = Figures.count(Int(admitted), "token")
         guard let billed else {
-            return "The bill of \(rule) could not be read: the cluster is down, or has dropped its short windows."
+            return "The bill of \(rule) is unknown: the cluster is down, or has dropped old windows."
         }
         guard wronglyBilled > 0 else { return "The bill of \(rule) equals the calls: \(tokens)." }
         return "The bill of \(rule) is wrong by \(Figures.grouped(wronglyBilled)): it has \(Figures.grouped(billed)), "

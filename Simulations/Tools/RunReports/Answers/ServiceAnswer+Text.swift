@@ -28,7 +28,7 @@ extension ServiceAnswer {
 
     /// What follows the table.
     var sentences: [String] {
-        var lines: [String] = []
+        var lines: [String] = remarks
         if rows.count > ServiceAnswer.maximumRows {
             lines.append(
                 "These \(ServiceAnswer.maximumRows) of \(rows.count) loads have suffered most. --json has all.")

@@ -19,6 +19,8 @@ package struct ServiceAnswer: Sendable {
     /// The length of a step, in nanoseconds.
     let step: Int64
     let expectations: [Expectation]
+    /// What a reader must know of this run's faults.
+    private(set) var remarks: [String] = []
     /// The same requests by rule and key, for a story.
     package let outcomes: RuleOutcomes
 
@@ -26,6 +28,7 @@ package struct ServiceAnswer: Sendable {
     package init?(_ result: Run.Result) throws {
         guard let record = result.service else { return nil }
         try self.init(record, requests: result.requests, result.schedule)
+        remarks = result.remarksOnFaults
     }
 
     package init(_ record: ServiceRecord, requests: [SeenRequest], _ schedule: Schedule) throws {
@@ -56,6 +59,7 @@ package struct ServiceAnswer: Sendable {
         for i in rows.indices { rows[i].figures.add(other.rows[i].figures) }
         for i in bills.indices { bills[i].add(other.bills[i]) }
         total.add(other.total)
+        remarks = remarks.filter(other.remarks.contains)
     }
 
     /// The expectations that do not hold, each with the figure that was found.
@@ -103,5 +107,27 @@ extension Workload.Load {
             service?.embedded.map { _ in weight == 1 ? "embedded" : "weight \(weight)" },
         ].compactMap(\.self)
         return traits.isEmpty ? rules : "\(rules) (\(traits.joined(separator: ", ")))"
+    }
+}
+
+extension Run.Result {
+    fileprivate var remarksOnFaults: [String] {
+        var remarks: [String] = []
+        if schedule.faults.contains(where: { $0.kind == .changeRule || $0.kind == .replaceRule }) {
+            remarks.append("While a rule changes, its wrong refusals and its excess are only estimates.")
+        }
+        // Nobody has chosen the faults of a storm.
+        guard Profile(rawValue: schedule.profile) == nil else { return remarks }
+        var (begun, skipped, last): (Set<Int>, Set<Int>, Int) = ([], [], 0)
+        for event in trace.events {
+            if event.kind == "skipped" { skipped.insert(last) }
+            guard event.kind == "fault", let number = TraceLine(event).int("number") else { continue }
+            last = Int(number)
+            begun.insert(last)
+        }
+        let missing: [Int] = schedule.faults.indices.filter { !begun.contains($0) || skipped.contains($0) }
+        guard let first = missing.first else { return remarks }
+        let more: String = missing.count > 1 ? ", nor did \(missing.count - 1) more" : ""
+        return remarks + ["The fault at \(Figures.span(schedule.faults[first].at)) did not happen in full\(more)."]
     }
 }

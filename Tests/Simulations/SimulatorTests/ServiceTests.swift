@@ -1,0 +1,237 @@
+import Foundation
+import MillraceRunReports
+import MillraceSimulator
+import MillraceWorkloadFiles
+import TestSupport
+import Testing
+
+/// The callers of a scenario, and its answer.
+struct ServiceTests {
+    private static let second: Int64 = 1_000_000_000
+    private static let meter: String = "{name: api, quota: 100000/month}"
+
+    private func run(
+        rules: String = ServiceTests.meter, load: String, seconds: Int = 3, faults: String = "", expect: String = ""
+    ) throws -> (result: Run.Result, answer: ServiceAnswer) {
+        let text: String =
+            "seconds: \(seconds)\nrules: [\(rules)]\nload: [\(load)]\nfaults: [\(faults)]\nexpect: {\(expect)}"
+        let result: Run.Result = try Run.run(SavedScheduleTests.read(text, named: "<shop>"), keepsTrace: true)
+        #expect(result.isFine, "\(result.violations)")
+        return (result, try #require(try ServiceAnswer(result)))
+    }
+
+    private func expectExactBill(_ answer: ServiceAnswer, sourceLocation: SourceLocation = #_sourceLocation) {
+        let isExact: Bool = answer.bills.allSatisfy { $0.admitted > 0 && $0.billed == $0.admitted }
+        #expect(isExact && !answer.bills.isEmpty, "\(answer.text)", sourceLocation: sourceLocation)
+    }
+
+    // MARK: Callers
+
+    @Test(arguments: ["", ", embedded: 2"])
+    func noCallFailsIfTheLeaderCrashes(client: String) throws {
+        let answer: ServiceAnswer = try run(
+            load: "{rule: api, keys: 3, perSecond: 40\(client)}", faults: "{at: 1s, crash: leader}"
+        ).answer
+        #expect(answer.total.calls > 80 && answer.total.admitted == answer.total.calls, "\(answer.text)")
+        #expect(answer.total.longestWait < 2 * Self.second, "\(answer.text)")
+        expectExactBill(answer)
+    }
+
+    @Test(arguments: ["powerLoss", "pause"])
+    func aSilentNodeCostsTheTimeOfOneAttempt(fault: String) throws {
+        let answer: ServiceAnswer = try run(
+            load: "{rule: api, perSecond: 20}", seconds: 5, faults: "{at: 1s, for: 3s, \(fault): leader}"
+        ).answer
+        #expect(answer.total.failed == 0 && answer.total.longestWait / (Self.second / 10) == 20, "\(answer.text)")
+        expectExactBill(answer)
+    }
+
+    /// The nodes read each attempt after its caller has given up.
+    @Test(.slow, arguments: ["", ", embedded: 1"])
+    func aCallThatIsGivenUpIsUndone(client: String) throws {
+        let answer: ServiceAnswer = try run(
+            load: "{rule: api, perSecond: 5\(client)}", seconds: 15, faults: "{at: 1s, for: 12s, pause: all}"
+        ).answer
+        #expect(answer.total.failed > 0, "\(answer.text)")
+        #expect(answer.total.longestWait / Self.second == (client.isEmpty ? 10 : 1), "\(answer.text)")
+        expectExactBill(answer)
+    }
+
+    @Test func aChainKeepsEarlierTokensAndPermitsDoNot() throws {
+        let rules: String = "{name: wide, quota: 9/day, lend: true}, {name: narrow, quota: 3/day}"
+        func taken(_ form: String) throws -> Int {
+            let (result, answer) = try run(rules: rules, load: "{\(form): [wide, narrow], perSecond: 10}", seconds: 2)
+            #expect(answer.total.admitted == 3 && answer.total.wronglyRefused == 0, "\(answer.text)")
+            expectExactBill(answer)
+            return result.requests.count { $0.rule == "wide" && $0.outcome == .admitted }
+        }
+        #expect(try [taken("chain"), taken("permits")] == [9, 3])
+    }
+
+    @Test(arguments: ["", ", embedded: 1"])
+    func aReservationBillsWhatItUses(client: String) throws {
+        let answer: ServiceAnswer = try run(
+            load: "{rule: api, perSecond: 10, cost: 10, reserve: {for: 500ms, use: 30%}\(client)}",
+            faults: "{at: 1s, for: 1s, crash: leader}"
+        ).answer
+        #expect(answer.bills.map(\.billed) == [3 * Int64(answer.total.admitted)], "\(answer.text)")
+        expectExactBill(answer)
+    }
+
+    @Test(.slow, arguments: ["", ", embedded: 1"])
+    func aReservationThatExpiresInAnOutageIsStillBilled(client: String) throws {
+        expectExactBill(
+            try run(
+                load: "{rule: api, perSecond: 1, cost: 10, reserve: {for: 3s}\(client)}", seconds: 80,
+                faults: "{at: 3s, for: 75s, pause: all}"
+            ).answer)
+    }
+
+    @Test(arguments: ["", ", embedded: 1"])
+    func slotsAreGivenBack(client: String) throws {
+        let answer: ServiceAnswer = try run(
+            rules: "{name: jobs, concurrency: 2}", load: "{rule: jobs, perSecond: 30, work: 1s\(client)}"
+        ).answer
+        #expect(answer.total.admitted == 6 && answer.total.overLimit + answer.total.failed == 0, "\(answer.text)")
+    }
+
+    @Test func aCallWaitsForItsTurn() throws {
+        let answer: ServiceAnswer = try run(
+            rules: "{name: api, rate: 1/s, burst: 1, onLimit: {delay: 4s}}", load: "{rule: api, perSecond: 5}"
+        ).answer
+        #expect(answer.total.longestWait / Self.second == 3 && answer.total.failed == 0, "\(answer.text)")
+        #expect(answer.total.overLimit == 0, "\(answer.text)")
+    }
+
+    @Test(.slow) func embeddedClientsShareAKeyByTheirWeights() throws {
+        let load: String = "{rule: api, perSecond: 400, embedded: 1"
+        let answer: ServiceAnswer = try run(
+            rules: "{name: api, rate: 200/s, burst: 20}", load: "\(load)}, \(load), weight: 3}", seconds: 5
+        ).answer
+        #expect(answer.rows.map(\.name) == ["api (embedded)", "api (weight 3)"])
+        let ratio = Double(answer.rows[1].figures.admitted) / Double(answer.rows[0].figures.admitted)
+        #expect((2.5...3.5).contains(ratio), "\(answer.text)")
+    }
+
+    @Test func aTrialHasARowAndIsNotInTheTotal() throws {
+        let answer: ServiceAnswer = try run(
+            rules: "{name: api, rate: 100/s}, {name: next, tries: api, rate: 1/h}", load: "{rule: api, perSecond: 10}",
+            seconds: 1
+        ).answer
+        #expect(answer.rows.map(\.name) == ["api", "next"] && answer.total == answer.rows[0].figures)
+        #expect(answer.rows[1].figures.overLimit == answer.rows[1].figures.calls - 1, "\(answer.text)")
+    }
+
+    // MARK: The answer
+
+    @Test(.slow) func callsThatPassInIsolationAreMissingFromTheBill() throws {
+        let (result, answer) = try run(
+            rules: "{name: api, quota: 10/day, onIsolation: allow}", load: "{rule: api, perSecond: 10}", seconds: 6,
+            faults: "{at: 500ms, crash: [1, 2]}", expect: "failed: 0, overLimit: 0, wronglyBilled: 0")
+        #expect(answer.bills[0].wronglyBilled > 0 && answer.text.contains("The bill of api is wrong by"))
+        #expect(answer.misses.map { $0.prefix { $0 != " " } } == ["overLimit", "wronglyBilled"], "\(answer.misses)")
+        let page: String = timelineHTML(Story(result, answer: answer))
+        #expect(page.matches(of: #/<rect [^>]*class="fault-time"><title>/#).count == 1)
+        #expect(page.contains("class=\"excess\"><title>") && page.contains("Not as expected: overLimit is"))
+        #expect(page.contains("<h1>&lt;shop&gt;</h1>"))
+    }
+
+    @Test func aFaultThatDoesNotHappenIsNamed() throws {
+        let answer: ServiceAnswer = try run(
+            load: "{rule: api, perSecond: 1}", seconds: 2, faults: "{at: 1s, crash: nextLeader}"
+        ).answer
+        #expect(answer.text.contains("The fault at 1 s did not happen"), "\(answer.text)")
+    }
+
+    /// A hundred calls of each load. The n-th waits for n milliseconds, and the last one fails.
+    private func answer(expect: String = "", loads: Int = 1, bill: [String: Int64]? = nil) throws -> ServiceAnswer {
+        let load: String = Array(repeating: "{rule: api, perSecond: 1}", count: loads).joined(separator: ", ")
+        let schedule: Schedule = try SavedScheduleTests.read(
+            "rules: [\(Self.meter)]\nload: [\(load)]\nfaults: []\nexpect: {\(expect)}")
+        var (calls, requests): ([SeenCall], [SeenRequest]) = ([], [])
+        for i in 0..<100 * loads {
+            let (wait, fails) = (Int64(i % 100 + 1) * 1_000_000, i % 100 == 99)
+            calls.append(
+                SeenCall(load: i / 100, asked: 0, ended: wait, outcome: fails ? .failed : .admitted, requests: [i]))
+            requests.append(SeenRequest(rule: "api", key: i < 9 ? "ann" : "bob", cost: 1, asked: 0))
+            requests[i].outcome = fails ? .unanswered : .admitted
+        }
+        let record = ServiceRecord(start: 0, calls: calls, bills: bill.map { ["api": $0] } ?? [:])
+        return try ServiceAnswer(record, requests: requests, schedule)
+    }
+
+    @Test(arguments: [
+        ("failed: 1", "failed: 0"), ("failed: 1%", "failed: 0.99%"), ("medianWait: 50ms", "medianWait: 49ms"),
+        ("p99Wait: 99ms", "p99Wait: 98ms"), ("longestWait: 0.1s", "longestWait: 99ms"),
+        ("wronglyBilled: 2", "wronglyBilled: 1"),
+    ])
+    func anExpectationIsAMaximum(holds: String, fails: String) throws {
+        let bill: [String: Int64] = ["ann": 10, "bob": 89]
+        #expect(try answer(expect: holds, bill: bill).verdict == ["All is as expected."])
+        #expect(try answer(expect: fails, bill: bill).misses.count == 1)
+    }
+
+    @Test func aBillThatCannotBeReadIsNotExact() throws {
+        #expect(try answer(expect: "wronglyBilled: 0").misses.count == 1)
+    }
+
+    @Test func theAnswerFitsAScreenAndItsJSONHasEverything() throws {
+        let answer: ServiceAnswer = try answer(loads: 30)
+        let lines: [Substring] = answer.text.split(separator: "\n", omittingEmptySubsequences: false)
+        #expect(lines.count < 20 && lines.allSatisfy { $0.count <= 80 }, "\(answer.text)")
+        let json = try #require(try JSONSerialization.jsonObject(with: Data(answer.json.utf8)) as? [String: Any])
+        #expect((json["loads"] as? [Any])?.count == 30)
+        #expect((json["all"] as? [String: Double])?["failed"] == 30)
+        #expect((json["all"] as? [String: Double])?["p99WaitMs"] == 99)
+    }
+
+    // MARK: The file
+
+    private static let rules: String = """
+        rules: [{name: a, rate: 9/s}, {name: b, quota: 9/day, plans: {pro: {quota: 99/day}}}, {name: c, concurrency: 1}]
+
+        """
+
+    @Test func aSavedScenarioIsTheSame() throws {
+        let schedule: Schedule = try SavedScheduleTests.read(
+            Self.rules + """
+                load:
+                  - {permits: [a, {rule: b, plan: pro, key: ann}], keys: 5, cost: 2, perSecond: 0.07, reserve: {for: 1s}}
+                  - {chain: [a, b], perSecond: 1, pattern: {bursts: {every: 1s, of: 5}}, embedded: 2, weight: 3}
+                  - {rule: c, work: 1s, at: one, pattern: {bursts: {every: 1s, of: 5}}}
+                faults: []
+                expect: {failed: 0.01%, wronglyBilled: 0, p99Wait: 1.5s}
+                """)
+        #expect(schedule.workload.loads[0].parts.map { [$0.keys, Int($0.minimumCost)] } == [[5, 2], [1, 2]])
+        #expect(try SavedScheduleTests.read(schedule.text()) == schedule)
+    }
+
+    @Test(arguments: [
+        ("rule: a, chain: [a, b]", "found 'rule' and 'chain'"), ("permits: [a]", "a list of 2 to 16 rules"),
+        ("chain: a", "a list of 2 to 8 rules"), ("chain: [b, a]", "is a meter"), ("permits: [a, a]", "named twice"),
+        ("permits: [a, c]", "a load of its own"), ("permits: [a, x]", "no rule has the name 'x'"),
+        ("permits: [a, {rule: b, perSecond: 1}]", "allowed: rule, keys, key, plan, cost"),
+        ("rule: a, weight: 2", "add embedded: 1"), ("rule: a, embedded: 101", "100"),
+        ("rule: a, embedded: 1, at: one", "omit 'at'"), ("rule: a, reserve: {use: 5%}", "'for' is missing"),
+        ("chain: [a, b], reserve: {for: 1s}", "does not work with a chain"),
+        ("rule: c, work: 1s, reserve: {for: 1s}", "without 'concurrency'"),
+        ("rule: a}, {rule: a, perNode: 1", "only some loads"), ("rule: a}, {rule: b, perNode: 1", "plain rate"),
+        ("rule: a, embedded: 60}, {rule: a, perSecond: 1, embedded: 41", "101 embedded clients"),
+    ])
+    func aWrongLoadIsRefused(fields: String, words: String) {
+        let problems: [String] = WorkloadFileTests.problems(Self.rules + "load: [{perSecond: 1, \(fields)}]")
+        #expect(problems.contains { $0.hasPrefix("w.yaml:2:") && $0.contains(words) }, "\(problems)")
+    }
+
+    @Test(arguments: ["faild: 0", "failed: -1", "failed: 101%", "longestWait: 5", "wronglyBilled: 1%"])
+    func aWrongExpectationIsRefused(field: String) {
+        let text: String = Self.rules + "load: [{rule: a, perSecond: 1}]\nexpect: {\(field)}"
+        #expect(WorkloadFileTests.problems(text).map { $0.prefix(9) } == ["w.yaml:3:"])
+    }
+
+    @Test func aCallThatNoNodeTakesIsRefused() throws {
+        let schedule: Schedule = try SavedScheduleTests.read(
+            "rules: [{name: a, rate: 9/s, countedBy: owners}]\nload: [{rule: a, perSecond: 1, reserve: {for: 1s}}]")
+        #expect(schedule.workload.refusal?.contains("a reservation needs the log") == true)
+    }
+}
