@@ -21,7 +21,7 @@ struct Bench: AsyncParsableCommand {
             Local.self, RESP.self, Increx.self, Keys.self, Customers.self, Regions.self, HTTP.self, GRPC.self,
             Bounds.self,
             Failover.self, Idle.self, Billing.self, SameWork.self, Piles.self, Backups.self,
-            Overload.self, Client.self,
+            Overload.self, Client.self, Scenarios.self,
         ])
 
     /// One line of a table.

@@ -20,7 +20,7 @@ enum FloodedServers {
             let file: URL = owner.folder.appending(path: "rules.yaml")
             try limit.rules(for: way).write(to: file, atomically: false, encoding: .utf8)
             let nodes = try NodeProcesses(
-                tools.millrace, in: owner, options: ["--rules", file.path], servesGRPC: way == .grpc)
+                tools.checkout.millrace, in: owner, options: ["--rules", file.path], servesGRPC: way == .grpc)
             try await nodes.settled()
             return .nodes(nodes)
         }

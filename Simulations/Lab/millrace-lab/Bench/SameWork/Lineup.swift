@@ -8,11 +8,11 @@ struct Lineup {
     /// The first entrant is the reference. It has a cluster to itself, so its figure does not depend on the other rows.
     func race(of rows: [CallingWay], base: CallingWay) async throws -> Race {
         var race = Race(title: base.title)
-        let own: MillraceBiller = try await MillraceBiller.start(tools.millrace, in: owner)
+        let own: MillraceBiller = try await MillraceBiller.start(tools.checkout.millrace, in: owner)
         race.enter([try entrant(for: base, at: own, customers: "c")], in: base)
         let variants: [CallingWay] = rows.filter { $0 != base }
         if !variants.isEmpty {
-            let shared: MillraceBiller = try await MillraceBiller.start(tools.millrace, in: owner)
+            let shared: MillraceBiller = try await MillraceBiller.start(tools.checkout.millrace, in: owner)
             for (number, row) in variants.enumerated() {
                 // Each has its own customers, so that none calls them beforehand for another.
                 race.enter([try entrant(for: row, at: shared, customers: "c\(number)")], in: row)
