@@ -78,10 +78,10 @@ import Testing
                 func used(_ key: String) async throws -> Int? {
                     try await client.keyState("api", key: key).limits.last?.used
                 }
-                var renewed: MillraceClient.Reservation? = try await reserve("renewed", .renewed(first: .seconds(4)))
-                let first = try await client.reserve("api", key: "job", cost: 9, for: .seconds(4), idempotencyKey: "j")
+                var renewed: MillraceClient.Reservation? = try await reserve("renewed", .renewed(first: .seconds(14)))
+                let first = try await client.reserve("api", key: "job", cost: 9, for: .seconds(14), idempotencyKey: "j")
                 let rerun = try await client.reserve("api", key: "job", cost: 9, idempotencyKey: "j")
-                let named: MillraceClient.Reservation? = try await reserve("named", .named(.seconds(5)))
+                let named: MillraceClient.Reservation? = try await reserve("named", .named(.seconds(15)))
                 #expect(try await eventually { try await used("named") == 0 })
                 #expect(try await used("renewed") == 800 && renewed?.isOpen == true && named != nil)
                 #expect(try await used("job") == 9 && first.reservation != nil)

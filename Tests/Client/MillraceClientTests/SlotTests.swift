@@ -157,7 +157,7 @@ import Testing
 
     @Test("Work goes on when a node stops, and is cancelled in time when all do")
     func nodesStop() async throws {
-        try await TestCluster.with([rule(2, lease: 6 * second)]) { cluster in
+        try await TestCluster.with([rule(2, lease: 15 * second)]) { cluster in
             try await withClient(of: cluster) { client in
                 let crowd = Crowd()
                 let work = Task {
@@ -167,7 +167,7 @@ import Testing
                 let node = try #require(try await client.driver.withRuntime { $0.currentNode })
                 let index = Int(node.node.rawValue) - 1
                 await cluster.stopNode(index)
-                try await Task.sleep(for: .seconds(8))
+                try await Task.sleep(for: .seconds(17))
                 #expect(crowd.now == 1)
                 for other in 0..<3 where other != index { await cluster.stopNode(other) }
                 let error = await #expect(throws: MillraceClientError.self) { try await work.value }

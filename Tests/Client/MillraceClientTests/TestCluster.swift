@@ -23,6 +23,14 @@ final class TestCluster {
     /// What runs each node, in the order of `nodes`.
     private var running: [(services: ServiceGroup, task: Task<Void, any Error>)] = []
 
+    /// In memory, if there is room. Each node begins with a segment of 16 MiB, and many clusters start together. Their
+    /// syncs can then stall a shared disk for seconds, in which leases run out.
+    private static let logs: URL = {
+        let free = (try? FileManager.default.attributesOfFileSystem(forPath: "/dev/shm"))?[.systemFreeSize] as? NSNumber
+        return free?.int64Value ?? 0 > 2 << 30
+            ? URL(fileURLWithPath: "/dev/shm") : FileManager.default.temporaryDirectory
+    }()
+
     /// Runs `body` with a cluster that has these rules, and always stops the cluster afterwards.
     static func with(
         nodes count: Int = 3, _ rules: [Rule] = [], options change: (inout NodeOptions) -> Void = { _ in },
@@ -39,7 +47,7 @@ final class TestCluster {
     }
 
     private init(nodes count: Int, _ rules: [Rule], _ change: (inout NodeOptions) -> Void) async throws {
-        folder = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-client-\(UUID())")
+        folder = TestCluster.logs.appendingPathComponent("millrace-client-\(UUID())")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         let all = try FreePorts.take(2 * count)
         let (ports, clientPorts) = (all.prefix(count), all.suffix(count))
