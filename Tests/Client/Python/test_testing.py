@@ -1,11 +1,17 @@
 """An application's tests start clusters of their own."""
 
 import asyncio
+import contextlib
+import http.client
+import json
 import os
+import select
 import socket
 import subprocess
 import sys
 import tempfile
+import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, date, datetime, timedelta
 from unittest.mock import AsyncMock, create_autospec
@@ -90,9 +96,107 @@ def test_wrong_rules_fail_with_the_programs_message():
         cluster({"rules": [{"name": "api", "quota": "1/fortnight"}]})
 
 
+def answer(address, path, seconds=60):
+    with urllib.request.urlopen(f"http://{address}{path}", timeout=seconds) as response:
+        return json.load(response)
+
+
+def leaders(nodes, asked):
+    return {answer(nodes.addresses[node - 1], "/v1/cluster")["leader"] for node in asked}
+
+
 @pytest.mark.system
-def test_the_nodes_end_if_their_test_is_killed(tmp_path):
-    program = "from millrace_client.testing import cluster; nodes = cluster(); print(*nodes.addresses); input()"
+def test_a_crash_loses_the_process_and_keeps_the_bill_and_the_skipped_time():
+    with cluster(RULES, date="2030-01-31") as nodes:
+        limiter = nodes.client(timeout=90, attempt_timeout=30)
+        nodes.skip("2d")
+        limiter.acquire("api", "ann", 7)
+        before = answer(nodes.addresses[0], "/v1/cluster")["incarnation"]
+        with socket.create_connection(nodes.addresses[0].split(":"), timeout=60) as idle, nodes.fault(crash=[1]):
+            with contextlib.suppress(ConnectionResetError):
+                assert idle.recv(1) == b""
+            with pytest.raises(ConnectionRefusedError):
+                socket.create_connection(nodes.addresses[0].split(":"))
+        assert answer(nodes.addresses[0], "/v1/cluster")["incarnation"] != before
+        assert (limiter.acquire("api", "ann").remaining, nodes.now().date()) == (92, date(2030, 2, 2))
+        nodes.fault(crash="leader", seconds=0.1).wait()
+        nodes.skip_to("2030-03-01")
+        assert limiter.acquire("api", "ann").remaining == 99
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("kind", ["crash", "pause", "partition"])
+def test_calls_and_skips_go_on_without_a_zone_which_then_catches_up(kind):
+    with cluster(RULES, date="2030-01-31", nodes=3, zones={"a": [1]}) as nodes:
+        limiter = nodes.client(exactly_once=True, timeout=90)
+        with nodes.fault(**{kind: "a"}) as fault:
+            assert (fault.nodes, limiter.acquire("api", "ann", 7).remaining) == ([1], 93)
+            nodes.skip("2d")
+        with nodes.fault(crash=2):
+            assert limiter.acquire("api", "ann").remaining == 99
+        clock = answer(nodes.addresses[0], "/v1/clock")
+        assert abs(clock["nodeWallTimeMs"] - clock["timeMs"]) < 600_000
+
+
+@pytest.mark.system
+def test_a_paused_node_keeps_its_connections_and_answers_afterwards():
+    with cluster(RULES) as nodes:
+        connection = http.client.HTTPConnection(nodes.addresses[0], timeout=60)
+        with nodes.fault(pause=[1]):
+            connection.request("GET", "/v1/cluster")
+            assert select.select([connection.sock], [], [], 0.5)[0] == []
+        with contextlib.closing(connection):
+            assert connection.getresponse().status == 200
+
+
+@pytest.mark.system
+def test_a_partitioned_leader_is_replaced_and_still_answers_callers():
+    with cluster(RULES, nodes=3) as nodes:
+        with nodes.fault(partition="leader") as fault:
+            others = {1, 2, 3} - set(fault.nodes)
+            eventually(lambda: leaders(nodes, others) <= others and leaders(nodes, fault.nodes) == {None})
+        eventually(lambda: None not in leaders(nodes, fault.nodes))
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("fault", "at_least"), [({"slow_disk": 0.1}, 0.1), ({"delay": "20ms"}, 0.08)])
+def test_a_write_to_the_log_waits_for_slow_disks_and_links(fault, at_least):
+    with cluster(RULES, nodes=3) as nodes, nodes.fault(**fault):
+        limiter = nodes.client(timeout=90, attempt_timeout=30)
+        start = time.monotonic()
+        limiter.acquire("api", "ann")
+        assert time.monotonic() - start >= at_least
+
+
+@pytest.mark.system
+def test_a_wrong_fault_is_explained_and_the_next_one_works():
+    with cluster(RULES, zones={"a": [1]}) as nodes:
+        for wrong, message in [
+            ({}, "exactly one"),
+            ({"crash": 1, "pause": 1}, "exactly one"),
+            ({"crash": [2]}, "'crash'.*2"),
+            ({"pause": "b"}, r"a zone \(a\)"),
+            ({"pause": {1}}, "a list of numbers"),
+            ({"partition": 1}, "names all nodes"),
+            ({"crash": 1, "on": 1}, "'on'"),
+            ({"crash": 1, "seconds": -1}, "'seconds'"),
+            ({"slow_disk": "long"}, "'slowDisk'"),
+        ]:
+            with pytest.raises(InvalidCall, match=message):
+                nodes.fault(**wrong)
+        fault = nodes.fault(pause=1)
+        with pytest.raises(InvalidCall, match="never be over"):
+            fault.wait()
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection(nodes.addresses[0].split(":"))
+    with pytest.raises(MillraceError, match="closed"):
+        fault.end()
+
+
+@pytest.mark.system
+def test_even_frozen_nodes_end_if_their_test_is_killed(tmp_path):
+    program = "from millrace_client.testing import cluster; nodes = cluster(); nodes.fault(pause=1); "
+    program += "print(*nodes.addresses); input()"
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python"), "TMPDIR": str(tmp_path)}
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
     with subprocess.Popen([sys.executable, "-uc", program], env=environment, **pipes) as test:

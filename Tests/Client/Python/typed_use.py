@@ -22,6 +22,7 @@ from millrace_client import (
     WSGIMiddleware,
     address_key,
 )
+from millrace_client.testing import cluster
 
 
 def blocking(limiter: Client, app: Flask) -> None:
@@ -63,3 +64,9 @@ async def concurrent(limiter: AsyncClient, app: FastAPI) -> None:
     assert_type((await limiter.take_slot("render", "gpu")).held, bool)
     await limiter.charge("api", "ann")  # type: ignore[call-arg]
     app.add_middleware(ASGIMiddleware, limiter, rule="api", key=lambda scope: Request(scope).headers.get("x-user"))
+
+
+def in_a_test() -> None:
+    with cluster(nodes=3, zones={"a": [1, 2]}) as nodes, nodes.fault(crash="a", seconds=5) as fault:
+        assert_type(fault.nodes, list[int])
+        nodes.fault(loss="20%")  # type: ignore[call-arg]

@@ -1,7 +1,7 @@
 // A real cluster for the tests of an application. testing.d.ts describes it.
 /** @import * as API from "millrace-client/testing" */
 import { Client } from "./client.js";
-import { checkCount, checkNoOthers, checkOptions, timeText } from "./encoding.js";
+import { checkCount, checkNoOthers, checkOptions, checkTimeout, timeText } from "./encoding.js";
 import { InvalidCall, MillraceError } from "./errors.js";
 
 // The package has no dependency, and so lacks the types of Node's modules.
@@ -27,13 +27,13 @@ process.once("exit", () => {
 
 /** @type {typeof API.cluster} */
 export async function cluster(options = {}) {
-  const { rules, date = new Date(), nodes = 1, program: given, ...others } = checkOptions(options);
+  const { rules, date = new Date(), nodes = 1, zones = {}, program: given, ...others } = checkOptions(options);
   checkNoOthers(others);
   const program = given ?? (process.env.MILLRACE_BINARY || "millrace");
   const words = [
     "dev",
     "--free-ports",
-    "--end-with-input",
+    "--faults-from-input",
     `--nodes=${checkCount("nodes", nodes)}`,
     `--date=${textOf("date", date)}`,
   ];
@@ -52,14 +52,22 @@ export async function cluster(options = {}) {
     throw error;
   });
 
-  /** @type {API.TestCluster["skipTo"]} */
-  async function skipTo(time) {
-    const words = ["clock", "skip", `--to=${textOf("time", time)}`, `--http=${addresses[0]}`];
+  /** @type {(...words: string[]) => Promise<string>} */
+  async function clock(...words) {
+    // A frozen node would keep the command waiting. Only a majority can answer it.
+    const hit = running.nodesUnderFaults();
+    const spared = addresses.filter((_, i) => !hit.has(i + 1));
+    const http = `--http=${(spared.length > hit.size ? spared : addresses).join(",")}`;
     try {
-      await util.promisify(childProcess.execFile)(program, words, { env });
+      return (await util.promisify(childProcess.execFile)(program, ["clock", ...words, http], { env })).stdout;
     } catch (error) {
       throw new InvalidCall(/** @type {{ stderr?: string }} */ (error).stderr?.trim() || String(error));
     }
+  }
+
+  /** @type {API.TestCluster["skipTo"]} */
+  async function skipTo(time) {
+    await clock("skip", `--to=${textOf("time", time)}`);
   }
 
   return {
@@ -67,14 +75,50 @@ export async function cluster(options = {}) {
     client: (settings) => new Client(addresses, settings),
     async skip(duration) {
       const ms = millisecondsOf(duration);
-      const { timeMs } = await (await fetch(`http://${addresses[0]}/v1/clock`)).json();
+      const { timeMs } = JSON.parse(await clock("show", "--json"));
       await skipTo(new Date(timeMs + ms));
     },
     skipTo,
+    fault: (options) => beginFault(running, zones, options),
     close: () => running.close(),
     [Symbol.asyncDispose]: () => running.close(),
   };
 }
+
+/** @type {(running: Program, zones: object, options: API.TestFaultOptions) => Promise<API.TestFault>} */
+async function beginFault(running, zones, options) {
+  const { crash, pause, partition, delay, slowDisk, on, seconds, ...others } = checkOptions(options);
+  checkNoOthers(others);
+  const kinds = {
+    crash,
+    pause,
+    partition,
+    delay: delayText("delay", delay),
+    slowDisk: delayText("slowDisk", slowDisk),
+  };
+  if (Object.values(kinds).filter((value) => value !== undefined).length !== 1)
+    throw new InvalidCall("name exactly one of 'crash', 'pause', 'partition', 'delay' and 'slowDisk'");
+  const duration = seconds === undefined ? undefined : `${Math.ceil(checkTimeout("seconds", seconds) * 1_000)}ms`;
+  const number = running.begin({ zones, faults: [{ at: "0s", for: duration, ...kinds, on }] });
+  const { event, nodes = [], why = "" } = await running.event(number, ["began", "failed"]);
+  if (event === "failed") throw new InvalidCall(why);
+
+  async function end() {
+    running.send(`end ${number}`);
+    await running.event(number, ["ended"]);
+  }
+
+  async function wait() {
+    if (seconds === undefined)
+      throw new InvalidCall("this fault has no 'seconds', so it would never be over: call end()");
+    await running.event(number, ["ended"]);
+  }
+
+  return { nodes, wait, end, [Symbol.asyncDispose]: end };
+}
+
+/** @type {(name: string, delay: string | number | undefined) => string | undefined} */
+const delayText = (name, delay) => (typeof delay === "number" ? `${checkCount(name, delay)}ms` : delay);
 
 /** @type {(name: string, time: string | Date) => string} */
 const textOf = (name, time) => (time instanceof Date ? timeText(name, time) : time);
@@ -88,7 +132,9 @@ function millisecondsOf(duration) {
   throw new InvalidCall(`'${duration}' is not a duration such as "90s", "15m", "36h" or "2d"; for a date, use skipTo`);
 }
 
-/** A process of `millrace dev`, and its folder. */
+/** @typedef {{ event: string, fault: number, nodes?: number[], why?: string }} FaultEvent */
+
+/** A process of `millrace dev`, and its folder. It takes one fault on each line of its input. */
 class Program {
   #name;
   #child;
@@ -96,6 +142,15 @@ class Program {
   /** @type {Promise<any>} */
   #ended;
   #end;
+  #output;
+  /**
+   * The lines of JSON that it has printed: first the addresses, and then the events of faults.
+   * @type {any[]}
+   */
+  #lines = [];
+  #faults = 0;
+  /** How many calls wait for it. */
+  #waiting = 0;
 
   /**
    * @param {string} name
@@ -110,6 +165,10 @@ class Program {
     this.#child.stderr.setEncoding("utf8").on("data", (/** @type {string} */ text) => {
       this.#log = (this.#log + text).slice(-LOG_CHARACTERS);
     });
+    // Whoever waits for an answer learns that the program has ended.
+    this.#child.stdin.on("error", () => {});
+    this.#output = readline.createInterface(this.#child.stdout).setMaxListeners(0);
+    this.#output.on("line", (/** @type {string} */ line) => line.startsWith("{") && this.#lines.push(JSON.parse(line)));
     this.#ended = new Promise((resolve) => this.#child.on("error", resolve).on("close", () => resolve(undefined)));
     this.#end = () => {
       this.#child.kill("SIGKILL");
@@ -128,29 +187,74 @@ class Program {
       this.#log += `\nit was not ready after ${START_TIMEOUT_MS} ms`;
       child.kill("SIGKILL");
     }, START_TIMEOUT_MS);
-    /** @type {Promise<string>} */
-    const printed = new Promise((resolve) => readline.createInterface(child.stdout).once("line", resolve));
-    const first = await Promise.race([printed, this.#ended]).finally(() => clearTimeout(timer));
-    if (typeof first !== "string" || !first.startsWith("{")) throw this.#failure(first);
-    // A cluster that a test forgets must not keep the process alive.
-    for (const handle of [child, ...child.stdio]) handle.unref?.();
-    return JSON.parse(first).nodes.map((/** @type {{ http: string }} */ node) => node.http);
+    const first = await this.#line(() => true, "did not start").finally(() => clearTimeout(timer));
+    return first.nodes.map((/** @type {{ http: string }} */ node) => node.http);
+  }
+
+  /**
+   * Asks for the one fault of a scenario, and returns its number.
+   * @type {(scenario: object) => number}
+   */
+  begin(scenario) {
+    this.send(JSON.stringify(scenario));
+    return ++this.#faults;
+  }
+
+  /** @type {(line: string) => void} */
+  send(line) {
+    this.#child.stdin.write(`${line}\n`);
+  }
+
+  /**
+   * Waits for one of these events of a fault.
+   * @type {(fault: number, names: string[]) => Promise<FaultEvent>}
+   */
+  event(fault, names) {
+    return this.#line((line) => line.fault === fault && names.includes(line.event), "has ended");
+  }
+
+  /** @type {() => Set<number>} */
+  nodesUnderFaults() {
+    const latest = new Map(this.#lines.map((line) => [line.fault, line]));
+    return new Set([...latest.values()].flatMap((line) => (line.event === "began" ? line.nodes : [])));
   }
 
   async close() {
-    for (const handle of [this.#child, ...this.#child.stdio]) handle.ref?.();
+    // The nodes write to the same pipe, so it closes only when they have ended, too.
     this.#child.kill("SIGKILL");
-    await this.#ended;
+    await this.#waitFor(this.#ended);
     this.#end();
     leftovers.delete(this.#end);
   }
 
-  /** @type {(cause: any) => MillraceError} */
-  #failure(cause) {
+  /** @type {(isWanted: (line: any) => boolean, problem: string) => Promise<any>} */
+  async #line(isWanted, problem) {
+    while (!this.#lines.some(isWanted)) {
+      const printed = new Promise((resolve) => this.#output.once("line", resolve));
+      const next = await this.#waitFor(Promise.race([printed, this.#ended]));
+      if (typeof next !== "string") throw this.#failure(next, problem);
+    }
+    return this.#lines.find(isWanted);
+  }
+
+  /**
+   * A cluster keeps the process alive only while a call waits for it, since a test may forget to close it.
+   * @type {(promise: Promise<any>) => Promise<any>}
+   */
+  async #waitFor(promise) {
+    const handles = [this.#child, ...this.#child.stdio];
+    if (this.#waiting++ === 0) for (const handle of handles) handle.ref?.();
+    const result = await promise;
+    if (--this.#waiting === 0) for (const handle of handles) handle.unref?.();
+    return result;
+  }
+
+  /** @type {(cause: any, problem: string) => MillraceError} */
+  #failure(cause, problem) {
     const advice =
       "build it with `.ci/build` in a clone of Millrace, or install its package; then put it on the PATH, or name " +
       "it in MILLRACE_BINARY or in the option 'program'";
     if (cause?.code) return new MillraceError(`cannot run the program '${this.#name}' (${cause.code}): ${advice}`);
-    return new MillraceError(`'${this.#name} dev' did not start: ${this.#log.trim()}`);
+    return new MillraceError(`'${this.#name} dev' ${problem}: ${this.#log.trim()}`);
   }
 }

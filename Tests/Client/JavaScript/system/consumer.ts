@@ -62,6 +62,8 @@ export const handler = (request: Request): Promise<Response> =>
 export async function inATest(): Promise<Client> {
   await using nodes = await cluster({ rules: "rules.yaml", date: "2027-01-31" });
   await nodes.skip("2d");
+  await using fault = await nodes.fault({ crash: [1], seconds: 5 });
+  await fault.wait();
   // @ts-expect-error: there is no such option
   nodes.client({ exactly_once: true });
   return nodes.client({ exactlyOnce: true });

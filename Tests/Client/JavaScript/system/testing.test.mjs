@@ -53,6 +53,56 @@ test("three nodes read a file, begin now, and skip only forward", async (t) => {
   for (const wrong of ["", "2", "2 days", "2x", "2027-02-01", -1]) await assert.rejects(nodes.skip(wrong), /duration/);
 });
 
+test("a crash keeps the bill and the skipped time", async (t) => {
+  const nodes = await cluster({ rules: rulesWith("9/month"), date: "2030-01-31" });
+  t.after(nodes.close);
+  const limiter = nodes.client({ exactlyOnce: true, timeoutMs: 60_000 });
+  await nodes.skip("2d");
+  await limiter.acquire("api", "ann", { cost: 7 });
+  const fault = await nodes.fault({ crash: [1] });
+  assert.ok(await isGone(nodes));
+  await assert.rejects(fault.wait(), /never be over/);
+  await fault[Symbol.asyncDispose]();
+  assert.ok(!(await isGone(nodes)));
+  assert.equal((await limiter.acquire("api", "ann")).remaining, 1);
+  await (await nodes.fault({ crash: "leader", seconds: 0.1 })).wait();
+  await nodes.skipTo("2030-03-01");
+  assert.equal((await limiter.acquire("api", "ann")).remaining, 8);
+});
+
+test("calls and skips go on while a zone is frozen, cut off or slow", async (t) => {
+  const nodes = await cluster({ rules: rulesWith("9/day"), date: "2030-01-01", nodes: 3, zones: { a: [1] } });
+  t.after(nodes.close);
+  const limiter = nodes.client({ exactlyOnce: true, timeoutMs: 60_000 });
+  for (const options of [{ pause: "a" }, { partition: 1 }, { slowDisk: 20, on: "a" }, { delay: "5ms", on: [1] }]) {
+    const fault = await nodes.fault(options);
+    assert.deepEqual(fault.nodes, [1]);
+    if (options.pause)
+      await assert.rejects(fetch(`http://${nodes.addresses[0]}/`, { signal: AbortSignal.timeout(300) }));
+    assert.equal((await limiter.acquire("api", "ann")).remaining, 8);
+    await nodes.skip("1d");
+    await fault.end();
+  }
+});
+
+test("a wrong fault is explained, and closing ends a frozen node", async (t) => {
+  const nodes = await cluster();
+  t.after(nodes.close);
+  for (const [wrong, message] of [
+    [{}, /exactly one/],
+    [{ crash: 1, pause: 1 }, /exactly one/],
+    [{ loss: "20%" }, /no option 'loss'/],
+    [{ crash: [2] }, /'crash'.*2/],
+    [{ crash: 1, seconds: 0 }, /'seconds'/],
+  ])
+    await assert.rejects(nodes.fault(wrong), { name: "InvalidCall", message });
+  const fault = await nodes.fault({ pause: 1, seconds: 3_600 });
+  const waiting = assert.rejects(fault.wait(), /has ended/);
+  await nodes.close();
+  await waiting;
+  assert.ok(await isGone(nodes));
+});
+
 test("a cluster that cannot start says why", async () => {
   await assert.rejects(cluster({ program: "no-such-millrace" }), /cannot run .*\.ci\/build.*MILLRACE_BINARY/);
   await assert.rejects(cluster({ rules: rulesWith("many") }), /did not start.*many/s);
@@ -62,7 +112,9 @@ test("a cluster that cannot start says why", async () => {
 test("a cluster that is not closed ends with the process, and leaves no file", async () => {
   const script = `
     import { cluster } from "${new URL("testing.js", entry)}";
-    console.log((await cluster()).addresses[0]);`;
+    const nodes = await cluster();
+    await nodes.fault({ pause: 1, seconds: 3_600 });
+    console.log(nodes.addresses[0]);`;
   const env = { ...process.env, TMPDIR: temporaryFolder() };
   const { stdout } = await run(process.execPath, ["--input-type=module", "-e", script], { env });
   await eventually(() => isGone({ addresses: [stdout.trim()] }));
