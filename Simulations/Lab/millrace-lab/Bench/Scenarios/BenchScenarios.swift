@@ -11,7 +11,7 @@ extension Bench {
             discussion: """
                 It plays each scenario in the simulator. Then the Python client makes the same calls at the same \
                 times, while 'millrace dev --faults' plays the faults. Each cell has the simulated figure, and then \
-                the real one. Run it in a checkout.
+                the real one. Run it in a checkout, with what .ci/tools installs: PATH=$PWD/.build-tools/bin:$PATH.
                 """)
 
         @Argument(help: "The scenarios, if not those of \(Scenarios.shipped). Their loads may only acquire, over HTTP.")

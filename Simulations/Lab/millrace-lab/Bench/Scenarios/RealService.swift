@@ -59,7 +59,8 @@ struct RealService {
         defer { service.kill() }
         // The faults' clock must not begin while Python is still starting.
         guard !output.fileHandleForReading.availableData.isEmpty else {
-            throw StartFailure(.failed, "the service has not started")
+            throw StartFailure(
+                .failed, "python3 cannot run the service: run .ci/tools, and put .build-tools/bin first on the PATH")
         }
 
         let nodes = Process()
