@@ -52,16 +52,19 @@ final class EmbeddedClient: ServiceClient {
     }
 
     func ask(
-        slot request: @escaping () -> SlotRequest, within timeout: Int64, then: @escaping (Verdict<SlotAnswer>?) -> Void
+        slot request: @escaping (_ wait: Int64) -> SlotRequest, wait: Int64, within timeout: Int64,
+        then: @escaping (Verdict<SlotAnswer>?) -> Void
     ) {
         whenAwake { [self] _ in
-            let (made, sent, process) = (request(), cluster.time, process!)
+            let (made, sent, process) = (request(wait), cluster.time, process!)
             var timeout: Int64 = timeout
             if case .take = made { timeout = min(timeout, 2 * process.runtime.configuration.requestTimeout) }
-            cluster.ask(made, timeout: timeout, number, process) { [self, timeout] cluster, _, answer in
-                let left: Int64 = sent + timeout - cluster.time
+            cluster.ask(made, timeout: wait + timeout, number, process) { [self, timeout] cluster, _, answer in
+                let left: Int64 = sent + wait + timeout - cluster.time
                 after(0) { [self] in
-                    if answer == .refused(.forgotten), left > 0 { return ask(slot: request, within: left, then: then) }
+                    if answer == .refused(.forgotten), left > 0 {
+                        return ask(slot: request, wait: max(0, left - timeout), within: min(left, timeout), then: then)
+                    }
                     then(answer.verdict(on: made).map { Verdict(answer: $0, sent: sent) })
                 }
             }

@@ -30,7 +30,7 @@ final class Failover<Answer> {
 
     /// The call may `wait` for its turn, and is repeated for `timeout` beyond that.
     init(
-        _ cluster: SimulatedCluster, _ nodes: KnownNodes, needsLog: Bool, wait: Int64 = 0, timeout: Int64,
+        _ cluster: SimulatedCluster, _ nodes: KnownNodes, needsLog: Bool, wait: Int64, timeout: Int64,
         handler: @escaping Handler, done: @escaping (Verdict<Answer>?, _ isInDoubt: Bool) -> Void
     ) {
         (self.cluster, self.nodes, self.needsLog, self.handler, self.done) = (cluster, nodes, needsLog, handler, done)

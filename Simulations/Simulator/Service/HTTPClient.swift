@@ -54,16 +54,19 @@ final class HTTPClient: ServiceClient {
     }
 
     func ask(
-        slot request: @escaping () -> SlotRequest, within timeout: Int64, then: @escaping (Verdict<SlotAnswer>?) -> Void
+        slot request: @escaping (_ wait: Int64) -> SlotRequest, wait: Int64, within timeout: Int64,
+        then: @escaping (Verdict<SlotAnswer>?) -> Void
     ) {
-        let handler: Failover<SlotAnswer>.Handler = { [unowned cluster] caller, _, reply in
-            let made: SlotRequest = request()
+        let handler: Failover<SlotAnswer>.Handler = { [unowned cluster] caller, wait, reply in
+            let made: SlotRequest = request(wait)
             cluster.submit(made, by: caller) { answer in
                 reply(answer.verdict(on: made).map { .verdict($0, isIsolated: false) } ?? .undecided)
             }
         }
-        Failover(cluster, nodes, needsLog: false, timeout: timeout, handler: handler) { verdict, _ in then(verdict) }
-            .beginRound()
+        Failover(cluster, nodes, needsLog: false, wait: wait, timeout: timeout, handler: handler) { verdict, _ in
+            then(verdict)
+        }
+        .beginRound()
     }
 
     private func deliverNext() {

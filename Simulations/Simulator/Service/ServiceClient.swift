@@ -10,9 +10,11 @@ protocol ServiceClient: AnyObject {
     /// Repeats a call until it gets a verdict, since the bill depends on it.
     func deliver(_ call: ClientCall, then: @escaping (ClientCall.Answer) -> Void)
 
-    /// Takes, renews or gives back a slot. `request` makes each attempt. A grant always has its slot's id.
+    /// Takes, renews or gives back a slot. `request` makes each attempt, with what is left of the `wait` for a free
+    /// slot. The `timeout` follows that wait. A grant always has its slot's id.
     func ask(
-        slot request: @escaping () -> SlotRequest, within timeout: Int64, then: @escaping (Verdict<SlotAnswer>?) -> Void
+        slot request: @escaping (_ wait: Int64) -> SlotRequest, wait: Int64, within timeout: Int64,
+        then: @escaping (Verdict<SlotAnswer>?) -> Void
     )
 
     /// Runs `body` after `delay`, or once the process is awake again.

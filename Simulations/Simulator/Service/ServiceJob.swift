@@ -119,10 +119,11 @@ final class ServiceJob {
     private func takeSlot(of permit: ClientCall.Permit) {
         let i: Int = service.see(slotOf: permit, call: number)
         cluster.seen[i].workEnd = cluster.time + service.time(ofWork: load.work ?? 0)
-        let request: () -> SlotRequest = { [unowned cluster] in
-            .take(cluster.drawSlotID(0), rule: permit.rule.name, key: Array(permit.key.utf8), client: "", wait: 0)
+        let party: String = load.service?.party ?? ""
+        let request: (Int64) -> SlotRequest = { [unowned cluster] wait in
+            .take(cluster.drawSlotID(0), rule: permit.rule.name, key: Array(permit.key.utf8), client: party, wait: wait)
         }
-        client.ask(slot: request, within: HTTPClient.timeout) { [self] verdict in
+        client.ask(slot: request, wait: load.service?.slotWait ?? 0, within: HTTPClient.timeout) { [self] verdict in
             cluster.seen[i].heard = cluster.time
             guard let verdict else { return service.end(call: number, as: .failed) }
             guard case .granted(_, _, let lease, let id?) = verdict.answer else {

@@ -2,7 +2,7 @@ import MillraceLimiterCore
 
 /// Plays a user's scenario: the load and the faults, then a calm time in which all calls end, and then the export.
 enum ServiceRun {
-    /// How long the calls may take to end after the load, beyond a rule's delay, in nanoseconds. A reservation of a
+    /// How long the calls may take to end after the load, beyond their waits, in nanoseconds. A reservation of a
     /// process that has died expires within that time.
     private static let longestSettling: Int64 = 70_000_000_000
     /// How long the nodes get to withdraw the attempts that they have answered with an error.
@@ -17,7 +17,8 @@ enum ServiceRun {
         Run.playFaults(of: schedule, in: cluster)
         cluster.trace.note("phase", at: cluster.time, [("what", .text("the load ends"))])
         let rules: [Rule] = cluster.options.rules
-        _ = cluster.run(atMost: longestSettling + (rules.map(\.maximumWait).max() ?? 0)) { _ in service.isSettled }
+        let waits: [Int64] = rules.map(\.maximumWait) + schedule.workload.loads.compactMap(\.service?.slotWait)
+        _ = cluster.run(atMost: longestSettling + waits.sorted().suffix(2).reduce(0, +)) { _ in service.isSettled }
         cluster.run(for: lastWait)
         var bills: [String: [String: Int64]] = [:]
         for rule in rules where rule.billedPeriod != nil {

@@ -19,7 +19,9 @@ final class SlotJob {
         keepLease()
         client.after(max(0, end - cluster.time)) { [self] in
             guard cluster.time < leaseEnd else { return }
-            client.ask(slot: { [id] in .giveBack(id) }, within: min(leaseEnd - cluster.time, HTTPClient.timeout)) { _ in
+            client.ask(
+                slot: { [id] _ in .giveBack(id) }, wait: 0, within: min(leaseEnd - cluster.time, HTTPClient.timeout)
+            ) { _ in
             }
         }
     }
@@ -30,7 +32,7 @@ final class SlotJob {
         guard third > 0, cluster.time + third < end else { return }
         client.after(third) { [self] in
             guard cluster.time < min(end, leaseEnd) else { return }
-            client.ask(slot: { [id] in .renew(id) }, within: leaseEnd - cluster.time) { [self] verdict in
+            client.ask(slot: { [id] _ in .renew(id) }, wait: 0, within: leaseEnd - cluster.time) { [self] verdict in
                 guard let verdict, case .granted(_, _, let lease, _) = verdict.answer, cluster.time < leaseEnd else {
                     return
                 }

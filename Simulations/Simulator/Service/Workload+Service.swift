@@ -39,6 +39,10 @@ extension Workload.Load {
 
         package var further: Further?
         package var reservation: Reservation?
+        /// The name by which a rule's weights give it a share of the slots.
+        package var party: String?
+        /// How long a call waits for a free slot, in nanoseconds.
+        package var slotWait: Int64?
         /// Nil for one process that calls over HTTP.
         package var embedded: Embedded?
 

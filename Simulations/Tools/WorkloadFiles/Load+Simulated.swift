@@ -29,6 +29,8 @@ extension Workload.Load {
             onlyNode.map { "at: \($0 + 1)" },
             criticalPercent.map { "critical: \($0)%" },
             work.map { "work: \(DurationText.render($0))" },
+            service?.slotWait.map { "wait: \(Measure.text(ofTime: $0))" },
+            service?.party.map { "client: \(RuleFile.quoted($0))" },
             service?.reservation.map { "reserve: {for: \(Measure.text(ofTime: $0.work)), use: \($0.usedPercent)%}" },
             service?.embedded.map { "embedded: \($0.count)" + ($0.weight == 1 ? "" : ", weight: \($0.weight)") },
             isOverDemand ? "overDemand: true" : nil,

@@ -7,7 +7,7 @@ import MillraceSimulator
 struct LoadReader {
     private static let fields: [String] = [
         "rule", "permits", "chain", "keys", "perSecond", "cost", "pattern", "at", "critical", "plan", "key", "work",
-        "reserve", "embedded", "weight", "perNode", "overDemand",
+        "wait", "client", "reserve", "embedded", "weight", "perNode", "overDemand",
     ]
 
     private var permits: PermitReader
@@ -78,6 +78,7 @@ struct LoadReader {
         if fields["rule"] != nil || fields["work"] != nil {
             load.work = work(fields["work"], of: node, rule: known, path: path)
         }
+        readSharing(ofSlots: fields, into: &load.service, under: known, path: path)
         load.service.reservation = fields["reserve"].flatMap { reservation($0, path: path) }
         if let problem = LoadReader.conflict(in: load, under: known) {
             reader.report(fields[problem.field]!.position, "\(path): field '\(problem.field)' \(problem.text)")
@@ -96,6 +97,29 @@ struct LoadReader {
         guard load.service.reservation != nil else { return nil }
         if case .chain = load.service.further { return ("reserve", "does not work with a chain: write 'permits'") }
         return rule.concurrency == nil ? nil : ("reserve", "is for rules without 'concurrency': omit it")
+    }
+
+    private mutating func readSharing(
+        ofSlots fields: [String: Document], into service: inout Workload.Load.Service, under rule: Rule, path: String
+    ) {
+        guard rule.concurrency != nil else {
+            for name in ["wait", "client"] {
+                guard let node = fields[name] else { continue }
+                reader.report(
+                    node.position, "\(path): field '\(name)': rule '\(rule.name)' has no 'concurrency': omit it")
+            }
+            return
+        }
+        service.slotWait = fields["wait"].flatMap {
+            Measure.time(0...Rule.maximumDelay).read($0, path: path, name: "wait", reader: &reader)
+        }
+        guard let node = fields["client"] else { return }
+        service.party = reader.text(node)
+        guard !(1...Concurrency.maximumClientBytes).contains(service.party?.utf8.count ?? 0) else { return }
+        reader.report(
+            node.position,
+            "\(path): field 'client': found \(node.summary); expected a name of 1 to \(Concurrency.maximumClientBytes) bytes"
+        )
     }
 
     private mutating func embedded(_ fields: [String: Document], path: String) -> Workload.Load.Service.Embedded? {

@@ -130,7 +130,7 @@ import Testing
                 "w.yaml:11:5: load[0]: field 'perSecond' is missing: write perSecond: 300",
                 "w.yaml:12:11: load[0]: field 'keys': found '0'; expected a whole number from 1 to 1000000",
                 "w.yaml:13:5: load[0]: unknown field 'persecond': did you mean 'perSecond'?; allowed: rule, permits, chain, keys, perSecond, "
-                    + "cost, pattern, at, critical, plan, key, work, reserve, embedded, weight, perNode, overDemand",
+                    + "cost, pattern, at, critical, plan, key, work, wait, client, reserve, embedded, weight, perNode, overDemand",
                 "w.yaml:14:11: load[1]: field 'rule': no rule has the name 'logn': did you mean 'login'?; rules: api, login",
             ])
     }

@@ -103,7 +103,7 @@ extension Workload.Load {
         let rules: String = parts.map { $0.rule + ($0.plan.map { "/\($0)" } ?? "") }.joined(separator: separator)
         let weight: Int = service?.embedded?.weight ?? 1
         let traits: [String] = [
-            keyName.map { Markup.short($0, 20) }, service?.reservation.map { _ in "reserved" },
+            keyName.map { Markup.short($0, 20) }, service?.party, service?.reservation.map { _ in "reserved" },
             service?.embedded.map { _ in weight == 1 ? "embedded" : "weight \(weight)" },
         ].compactMap(\.self)
         return traits.isEmpty ? rules : "\(rules) (\(traits.joined(separator: ", ")))"
