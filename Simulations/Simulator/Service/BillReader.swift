@@ -12,18 +12,27 @@ struct BillReader {
         var query = KeyQuery()
         (query.per, query.usage) = (rule.billedPeriod, .since(cluster.options.conditions.wallStart))
         query.top = KeyQuery.maximumTop
+        let keys: [[UInt8]: String] = keys(of: rule)
         var bill: [String: Int64] = [:]
         repeat {
             guard let page = page(KeyRequest(rule: rule.name, listing: query)), page.missingUntil == nil else {
                 return nil
             }
             for entry in page.keys {
-                bill[String(decoding: entry.key, as: UTF8.self)] =
+                bill[keys[entry.key] ?? String(decoding: entry.key, as: UTF8.self)] =
                     entry.usage.reduce(Amount.zero) { $0 + $1.used }.value
             }
             query.after = page.next
         } while query.after != nil
         return bill
+    }
+
+    /// The keys that were asked for, by their names in the export. A secret key has its fingerprint there.
+    private func keys(of rule: Rule) -> [[UInt8]: String] {
+        guard let directory = cluster.nodes.lazy.compactMap({ $0.process?.directory }).first else { return [:] }
+        let asked = Set(cluster.seen.lazy.filter { $0.rule == rule.name }.map(\.key))
+        return Dictionary(
+            asked.map { (directory.name(of: Array($0.utf8), inRule: rule.name), $0) }, uniquingKeysWith: min)
     }
 
     private func page(_ request: KeyRequest) -> KeyPage? {

@@ -106,7 +106,7 @@ package struct FaultStory: Sendable {
             if let last = chapter.moves.dropFirst().last { add("after \(Figures.roughSpan(last)), keys move again") }
             let own = troubles.prefix { $0.time < end }
             troubles = troubles.dropFirst(own.count)
-            if own.isEmpty { add("no request fails") }
+            if own.isEmpty, end > chapter.time { add("no request fails") }
             for callers in Set(own.map(\.callers)).sorted() {
                 add("\(callers) see \(FaultStory.list(own.filter { $0.callers == callers }.map(\.kind)))")
             }

@@ -156,7 +156,9 @@ import Testing
         #expect(result.isFine, "\(result.violations)")
         let outcomes = try RuleOutcomes(of: result.requests, in: schedule)
         #expect(outcomes.rows.map { $0.overLimit > 0 } == [false, false, true, true], "\(outcomes.text)")
-        #expect(outcomes.rows.prefix(2).map(\.admitted) == [4, 2], "\(outcomes.text)")
+        // The slots are given back when the load ends.
+        let end: Int64 = try #require(result.service).start + schedule.faultTime
+        #expect(result.requests.count { $0.rule == "jobs" && $0.outcome == .admitted && $0.heard < end } == 2)
         #expect(outcomes.text.contains(#/\nstrict +4 .*\n  plan pro +4 /#), "\(outcomes.text)")
         let story: String = FaultStory(result, outcomes).text
         let effects = try #require(story.firstMatch(of: #/(?s)\(the leader\) is cut off from the others for 3.5 s.*/#))

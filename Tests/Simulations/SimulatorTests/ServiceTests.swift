@@ -21,7 +21,7 @@ struct ServiceTests {
     }
 
     private func expectExactBill(_ answer: ServiceAnswer, sourceLocation: SourceLocation = #_sourceLocation) {
-        let isExact: Bool = answer.bills.allSatisfy { $0.admitted > 0 && $0.billed == $0.admitted }
+        let isExact: Bool = answer.bills.allSatisfy { $0.admitted > 0 && $0.billed != nil && $0.wronglyBilled == 0 }
         #expect(isExact && !answer.bills.isEmpty, "\(answer.text)", sourceLocation: sourceLocation)
     }
 
@@ -46,15 +46,25 @@ struct ServiceTests {
         expectExactBill(answer)
     }
 
-    /// The nodes read each attempt after its caller has given up.
-    @Test(.slow, arguments: ["", ", embedded: 1"])
+    /// The calls of 0.2 s are on the disks when all nodes crash, and count when the nodes are back.
+    private static let outage: String = "{at: 0s, for: 1s, delay: 100ms}, {at: 900ms, for: 12s, crash: all}"
+
+    @Test(arguments: ["", ", embedded: 1"])
     func aCallThatIsGivenUpIsUndone(client: String) throws {
         let answer: ServiceAnswer = try run(
-            load: "{rule: api, perSecond: 5\(client)}", seconds: 15, faults: "{at: 1s, for: 12s, pause: all}"
+            load: "{rule: api, perSecond: 20\(client)}", seconds: 14, faults: Self.outage
         ).answer
         #expect(answer.total.failed > 0, "\(answer.text)")
         #expect(answer.total.longestWait / Self.second == (client.isEmpty ? 10 : 1), "\(answer.text)")
         expectExactBill(answer)
+    }
+
+    @Test func theUndosOfAProcessDieWithIt() throws {
+        let answer: ServiceAnswer = try run(
+            load: "{rule: api, perSecond: 20, embedded: 1}", seconds: 14,
+            faults: Self.outage + ", {at: 5s, crashClients: 1}"
+        ).answer
+        #expect(try #require(answer.bills[0].billed) > answer.bills[0].admitted, "\(answer.text)")
     }
 
     @Test func aChainKeepsEarlierTokensAndPermitsDoNot() throws {
@@ -145,6 +155,14 @@ struct ServiceTests {
         #expect(page.matches(of: #/<rect [^>]*class="fault-time"><title>/#).count == 1)
         #expect(page.contains("class=\"excess\"><title>") && page.contains("Not as expected: overLimit is"))
         #expect(page.contains("<h1>&lt;shop&gt;</h1>"))
+    }
+
+    @Test func overageIsWithinTheLimitAndSecretKeysAreOnTheBill() throws {
+        let answer: ServiceAnswer = try run(
+            rules: "{name: api, quota: 3/day, overage: 2, key: {secret: true}}", load: "{rule: api, perSecond: 10}",
+            seconds: 1, expect: "overLimit: 0, wronglyRefused: 0, wronglyBilled: 0"
+        ).answer
+        #expect(answer.total.admitted == 5 && answer.misses.isEmpty, "\(answer.text)")
     }
 
     @Test func aFaultThatDoesNotHappenIsNamed() throws {

@@ -13,7 +13,7 @@ extension Drawing {
                 ("failed", "failed", \.failed),
             ])
         stack(
-            "harmed, a second", of: answer,
+            "harmed calls a second", of: answer,
             [
                 ("failed", "failed", \.failed), ("wrongly refused", "wrongly", \.wronglyRefused),
                 ("over the limit", "excess", \.overLimit),
@@ -54,7 +54,7 @@ extension Drawing {
             return max(1, Drawing.panel * steps / Double(marks.count - 1))
         }
         let bottom: Double = y + Drawing.panel
-        for mark in marks.dropFirst() { label(Figures.roughSpan(Int64(mark)), at: bottom - height(mark) + 8) }
+        for mark in marks.dropFirst() { label(Figures.roughSpan(Int64(mark)), at: bottom - height(mark) + 4) }
         for (i, step) in answer.steps.enumerated() where step.calls > 0 {
             let (from, to) = (Int64(i) * answer.step, Int64(i + 1) * answer.step)
             let title: String =

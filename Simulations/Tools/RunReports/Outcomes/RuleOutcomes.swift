@@ -123,7 +123,8 @@ package struct RuleOutcomes: Sendable {
         _ requests: [SeenRequest], of limits: (rule: Rule, policy: AccountPolicy), _ conditions: Schedule.Conditions,
         beside other: OtherUsage
     ) -> [Trouble?] {
-        func quotas(_ i: Int) -> [Quota] { limits.policy.tiers.first { $0.name == requests[i].plan }?.quotas ?? [] }
+        let ofPlans: [(plan: String?, quotas: [Quota])] = limits.policy.tiers.map { ($0.name, $0.quotasWithOverage) }
+        func quotas(_ i: Int) -> [Quota] { ofPlans.first { $0.plan == requests[i].plan }?.quotas ?? [] }
         var found: [Trouble?] = requests.map { $0.outcome == .unanswered ? .unanswered : nil }
 
         for i in KeyExcess.find(
@@ -177,6 +178,19 @@ package struct RuleOutcomes: Sendable {
             "\($0.name) had no requests: give it a load, more seconds, or a sweep."
         }
         return (TextTable.lines(of: cells) + unasked).joined(separator: "\n")
+    }
+}
+
+extension AccountPolicy.Tier {
+    /// What it admits. Overage extends the longest quota that has windows.
+    fileprivate var quotasWithOverage: [Quota] {
+        let withWindows: [Quota] = quotas.filter { !$0.period.isSliding }
+        guard let overage, let longest = withWindows.max(by: { $0.period.length < $1.period.length }) else {
+            return quotas
+        }
+        let tokens: Int64 = min(Quota.maximumTokens, (Amount(longest.tokens) + overage).value)
+        let extended: Quota? = try? Quota(tokens: tokens, per: longest.period, countsRefused: longest.countsRefused)
+        return quotas.map { $0 == longest ? extended ?? $0 : $0 }
     }
 }
 
