@@ -24,26 +24,38 @@ extension SystemTests {
             #expect(outputs.count == 3 && hashes.count == 2 && Set(hashes).count == 1, "\(outputs)")
         }
 
-        @Test("The README's command tells the story that it shows, apart from its numbers")
-        func readme() throws {
-            let page = try Repository.text(of: "README.md").replacing("$ .ci/swift run simulate", with: "$ simulate")
-            let shown = try #require(page.firstMatch(of: #/(?s)\$ simulate .*?…\n(.*?)```/#)).1
-            let told = try #require(try run(page, in: TemporaryFolder()).first)
-            #expect(told.replacing(#/\d+/#, with: "0").contains(shown.replacing(#/\d+/#, with: "0")), "\(told)")
+        @Test("A page's scenario has the answer that it shows", arguments: ["README.md", "docs/guides/scenarios.md"])
+        func scenario(path: String) throws {
+            let page = try Repository.text(of: path).replacing("$ .ci/swift run simulate", with: "$ simulate")
+            let folder = try TemporaryFolder()
+            let file = try #require(page.firstMatch(of: #/(?s)`zone.yaml`[^`]*(?:`a`[^`]*)?```yaml\n(.*?)```/#)).1
+            _ = try folder.write("zone.yaml", String(file))
+            let shown = try #require(page.firstMatch(of: #/(?s)\$ simulate run [^\n]*\n(.*?)```/#)).1
+            let told: [String] = try run(page, in: folder)
+            // Any change of the protocol moves the waits of a few milliseconds.
+            func rough(_ text: some StringProtocol) -> String {
+                String(text).replacing(#/[\d.]+ ms/#, with: "ms").replacing(#/ +/#, with: " ")
+            }
+            #expect(rough(told[0]).hasPrefix(rough(shown)), "copy this into \(path):\n\(told[0])")
+            #expect(told.allSatisfy { $0.contains("The bill of api equals the calls") }, "\(told)")
         }
 
-        @Test("The sample workload ends with the table that the guide shows, apart from its numbers")
-        func workload() throws {
-            let (page, folder) = (try Repository.text(of: "docs/guides/trying-limits.md"), try TemporaryFolder())
-            let file = try #require(page.firstMatch(of: #/(?s)`shop.yaml`:\s+```yaml\n(.*?)```/#)).1
-            _ = try folder.write("shop.yaml", String(file))
-            func table(in text: String) throws -> [Substring] {
-                let table = try #require(text.firstMatch(of: #/rule +admitted.*\n.*\n.*\n.*/#)).0
-                return table.replacing(#/[\d.,]+( m?s)?/#, with: "0").split(whereSeparator: \.isWhitespace)
+        @Test("A missed expectation sets the exit code of a run and of a sweep")
+        func expectation() throws {
+            let folder = try TemporaryFolder()
+            let file: String = folder.file("s.yaml")
+            _ = try folder.write(
+                "s.yaml",
+                "seconds: 1\nprofile: split\nrules: [{name: api, quota: 9/day}]\nload: [{rule: api, perSecond: 9}]\n"
+                    + "expect: {longestWait: 0}")
+            for command in [["run", "--json", folder.file("s.json")], ["sweep", "--seeds", "1..2"]] {
+                let result = try Binary.run(
+                    program: Binary.path(of: "simulate"), command + ["--workload", file, "--profile", "calm"],
+                    within: 120)
+                #expect(result.code == 1 && result.output.contains("as expected: longestWait is"), "\(result)")
+                #expect(result.output.contains("profile calm"), "a flag wins over the file")
             }
-            #expect(try run(page, in: folder).map(table) == [table(in: page), table(in: page)], "a run and a sweep")
-            let calm = try run("$ simulate run --seed 3 --workload shop.yaml --profile calm --seconds 1", in: folder)
-            #expect(calm[0].contains("profile calm"), "a flag wins over the file")
+            #expect(Binary.text(of: folder.file("s.json")).contains(#""misses":["longestWait is"#))
         }
 
         @Test("A replay of a real cluster's quotas and plans refuses the same requests")
