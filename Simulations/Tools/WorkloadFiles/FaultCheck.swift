@@ -1,6 +1,7 @@
 import MillraceFaultFiles
 import MillraceLimiterCore
 import MillraceRuleFiles
+import MillraceSimulator
 
 /// Reports the faults that do not fit the rest of their scenario, or each other.
 struct FaultCheck {
@@ -36,6 +37,11 @@ struct FaultCheck {
         }
         if case .owner(let load) = fault.target, load >= loads {
             return "names load \(load), which does not exist: loads are numbered from 0"
+        }
+        if fault.kind == .crashClients || fault.kind == .pauseClients, scenario.conditions.clients == 0,
+            scenario.loads.count == loads, scenario.loads.allSatisfy({ $0.service.embedded == nil })
+        {
+            return "needs embedded clients: add 'embedded' to a load"
         }
         guard let name = fault.change?.rule else { return nil }
         guard ruleNames.contains(name) else {

@@ -33,7 +33,7 @@ struct ScenarioReader {
         scenario.faults =
             FaultPlan(fields.filter { $0.key != "nodes" }, nodes: scenario.nodes, reader: &reader).faults
         scenario.profile = fields["profile"].flatMap { profile($0, of: scenario) }
-        if scenario.isSaved { reader.maximumBurst = .max }
+        if scenario.isSaved { (reader.maximumBurst, reader.maximumPeriod) = (.max, .max) }
         if let node = fields["conditions"] { conditions(node, of: &scenario) }
         // A flood brings its own rules and load.
         if scenario.conditions.flood == nil {

@@ -49,9 +49,10 @@ struct TargetReader {
         if let zone = zones.first(where: { $0.name == word }) { return zone.nodes.map { .group($0, zone: word) } }
         if WholeNumber(word) != nil { return number(node, path: path, name: name, reader: &reader).map { .node($0) } }
         let names: [String] = zones.map { Document.excerpt($0.name) }
+        let hint: String = word.count > 1 ? reader.hint(word, among: names + FaultTarget.words) : ""
         reader.report(
             node.position,
-            "\(path): field '\(name)': found \(node.summary)\(reader.hint(word, among: names + FaultTarget.words)); "
+            "\(path): field '\(name)': found \(node.summary)\(hint); "
                 + "expected a node, a list of nodes, a zone (\(names.isEmpty ? "none" : names.joined(separator: ", "))), "
                 + "\(FaultTarget.words.joined(separator: ", ")) or {ownerOfLoad: 0}")
         return nil

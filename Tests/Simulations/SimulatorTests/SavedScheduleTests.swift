@@ -16,7 +16,7 @@ struct SavedScheduleTests {
         var fault: Fault = fault
         switch fault.kind {
         case .crashEverybody, .stopEverybody, .storm, .clientCrash, .clientPause, .split: fault.target = .node(0)
-        case .isolate, .distrust: fault.amount = 0
+        case .isolate, .distrust, .pause, .cutFromLog: fault.amount = 0
         case .forge: fault.duration = 0
         case .changeRule, .replaceRule: fault.alteration = fault.alteration ?? Fault.Alteration(rule: 0)
         default: break

@@ -17,7 +17,7 @@ struct ScenarioFaultTests {
         seconds: 10
         zones: {a: [2, 1], b: [3, 4], c: 5}
         rules: [{name: api, rate: 5/s}, {name: bill, quota: 9/day}]
-        load: [{rule: api, perSecond: 1}]
+        load: [{rule: api, perSecond: 1, embedded: 1}]
         faults:
 
         """ + faults.map { "  - {\($0)}\n" }.joined()
@@ -119,6 +119,12 @@ struct ScenarioFaultTests {
         )
     }
 
+    @Test func faultsOfClientsNeedClients() {
+        let text: String = Self.text(["at: 1s, crashClients: 1"]).replacing(", embedded: 1", with: "")
+        #expect(
+            WorkloadFileTests.problems(text).joined().contains("7:5: the fault 'crashClients' needs embedded clients"))
+    }
+
     @Test func limits() {
         let most = [String](repeating: "at: 1s, election: 1", count: FaultPlan.maximumFaults + 1)
         #expect(WorkloadFileTests.problems(Self.text(most)).joined().contains("10001 faults, and the maximum is 10000"))
@@ -164,7 +170,7 @@ struct ScenarioFaultTests {
         #expect(try Self.nodes(with: "leader", "at: 0s, loss: 0%, on: leader").isEmpty)
     }
 
-    /// A commit takes one round trip.
+    /// A commit takes one round trip, and `change` runs for 100 ms more.
     @Test func aDelayOnSeveralNodesCountsOnceForEachMessage() throws {
         func timeToCommit(_ fault: String) throws -> Int64 {
             let cluster = SimulatedCluster(seed: 1)
@@ -177,6 +183,6 @@ struct ScenarioFaultTests {
             _ = cluster.change(try #require(cluster.leader), [.put(try schedule.workload.rules[0].rule())])
             return cluster.time - start
         }
-        #expect((100_000_000..<150_000_000).contains(try timeToCommit("delay: 50ms")))
+        #expect((200_000_000..<250_000_000).contains(try timeToCommit("delay: 50ms")))
     }
 }

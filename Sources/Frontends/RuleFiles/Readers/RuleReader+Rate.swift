@@ -2,7 +2,7 @@ import MillraceLimiterCore
 
 /// Reads a rate, as `100/min` or as `{tokens: 100, per: 1m}`.
 extension RuleReader {
-    private static let periods: ClosedRange<Int64> = RuleFile.minimumPeriod...RuleFile.maximumPeriod
+    private var periods: ClosedRange<Int64> { RuleFile.minimumPeriod...maximumPeriod }
 
     /// The limit of a rule; ``Limit/unlimited`` if it has only quotas or slots.
     mutating func ownLimit(_ fields: [String: Document], of node: Document, path: String) -> Limit? {
@@ -60,10 +60,10 @@ extension RuleReader {
             expected = "whole tokens and a period, such as 10/s, 100/min, 5/15m or 1000/day" + hint
         case let rate? where !(1...RuleFile.maximumTokens).contains(rate.tokens):
             expected = "1 to \(RuleFile.maximumTokens) tokens"
-        case let rate? where !RuleReader.periods.contains(rate.period):
+        case let rate? where !periods.contains(rate.period):
             expected =
                 "a period from \(DurationText.render(RuleFile.minimumPeriod)) to "
-                + DurationText.render(RuleFile.maximumPeriod)
+                + DurationText.render(maximumPeriod)
         case let rate?: return rate
         }
         report(node.position, "\(path): field 'rate': found \(node.summary); expected \(expected)")
@@ -81,9 +81,9 @@ extension RuleReader {
         }
         let period = fields["per"].flatMap { per in
             text(per).flatMap { DurationText.parse(unit: $0[...]) }.flatMap {
-                RuleReader.periods.contains($0) ? $0 : nil
+                periods.contains($0) ? $0 : nil
             }
-                ?? duration(per, path: path, name: "rate.per", range: RuleReader.periods, hint: RuleReader.quotaHint)
+                ?? duration(per, path: path, name: "rate.per", range: periods, hint: RuleReader.quotaHint)
         }
         guard let tokens, let period else { return nil }
         return (tokens, period)

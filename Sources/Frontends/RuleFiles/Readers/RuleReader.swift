@@ -5,8 +5,9 @@ package struct RuleReader {
     let file: String
     /// Whether the document is JSON, where text needs quotes.
     var isJSON = false
-    /// The largest burst. Saved schedules of the simulator go up to what a bucket can hold.
+    /// The largest burst and the longest period of a rate. The simulator's saved schedules go beyond those of files.
     package var maximumBurst: Int64 = RuleFile.maximumTokens
+    package var maximumPeriod: Int64 = RuleFile.maximumPeriod
     private(set) var problems: [RuleFileError.Problem] = []
     private var omitted = 0
     /// The fields that reported ones seem to mean.
