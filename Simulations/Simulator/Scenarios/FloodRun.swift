@@ -27,10 +27,10 @@ struct FloodRun {
         cluster = SimulatedCluster(seed: schedule.seed, options: options)
     }
 
-    mutating func run() -> Run.Result {
+    mutating func run() throws -> Run.Result {
         let second: Int64 = FloodRun.second
         cluster.judge(by: [ElectionSafety(), DurableCommit(), QueueLimits()], until: 20 * second + schedule.faultTime)
-        cluster.form()
+        try cluster.formOrThrow()
         cluster.run(for: second)
         cluster.scriptAnswers = ScriptAnswers()
         let driver = FloodDriver(flood.kind, cluster)

@@ -30,7 +30,7 @@ package struct Run: Sendable {
     {
         if let flood = schedule.conditions.flood {
             var run = try FloodRun(schedule, flood, keepsTrace: keepsTrace)
-            return run.run()
+            return try run.run()
         }
         let cluster = try Run.cluster(schedule, keepsTrace: keepsTrace, keepsRequests: keepsRequests)
         let drift = max(
@@ -52,7 +52,7 @@ package struct Run: Sendable {
             cluster.invariants = (goesBack ? [] : Invariant.whileClocksAdvance()) + Invariant.independentOfClocks()
         }
         for i in cluster.nodes.indices { for invariant in cluster.invariants { invariant.started(i, cluster) } }
-        cluster.form()
+        try cluster.formOrThrow()
         guard !schedule.workload.isService else {
             let record: ServiceRecord = ServiceRun.play(schedule, in: cluster)
             var result: Result = result(of: schedule, cluster, violations: [])

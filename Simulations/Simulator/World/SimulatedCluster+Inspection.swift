@@ -51,12 +51,18 @@ extension SimulatedCluster {
     /// Runs until the cluster is formed, its rules are in force and all ranges are served. Traps if that takes more
     /// than ten seconds.
     package func form() {
-        precondition(run(atMost: 10_000_000_000) { $0.leader != nil && $0.isServedOnce }, "the cluster does not form")
-        if !options.rules.isEmpty {
-            let result = change(leader!, options.rules.map { .put($0) })
-            guard case .applied = result else {
-                preconditionFailure("the rules were not applied: \(String(describing: result))")
-            }
+        do { try formOrThrow() } catch { preconditionFailure(error.description) }
+    }
+
+    /// The same for conditions from a file, which may be too harsh.
+    func formOrThrow() throws(FormationError) {
+        guard run(atMost: 10_000_000_000, until: { $0.leader != nil && $0.isServedOnce }) else {
+            throw FormationError(description: "the cluster does not form within ten seconds under its conditions")
+        }
+        guard !options.rules.isEmpty else { return }
+        let result = change(leader!, options.rules.map { .put($0) })
+        guard case .applied = result else {
+            throw FormationError(description: "the rules were not applied: \(result.map { "\($0)" } ?? "no answer")")
         }
     }
 

@@ -24,7 +24,7 @@ import Testing
             "the simulator or what it runs has changed: record anew")
     }
 
-    static let recorded = "e12b6353b4ee2b49"
+    static let recorded = "7376c6574000abe1"
 
     /// Removing a fault does not change the other faults or anything before it.
     @Test(.long) func withoutAFaultTheRunIsTheSameUpToIt() throws {

@@ -170,6 +170,13 @@ struct ScenarioFaultTests {
         #expect(try Self.nodes(with: "leader", "at: 0s, loss: 0%, on: leader").isEmpty)
     }
 
+    @Test func conditionsUnderWhichNoClusterFormsAreAnError() throws {
+        let text: String = "conditions: {loss: 50%, syncTime: 1s}\n" + Self.text(["at: 1s, crash: 1"])
+        let schedule: Schedule = try SavedScheduleTests.read(text)
+        let error: any Error = try #require(throws: (any Error).self) { try Run.run(schedule) }
+        #expect("\(error)".contains("does not form"))
+    }
+
     /// A commit takes one round trip, and `change` runs for 100 ms more.
     @Test func aDelayOnSeveralNodesCountsOnceForEachMessage() throws {
         func timeToCommit(_ fault: String) throws -> Int64 {

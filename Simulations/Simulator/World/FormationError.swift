@@ -1,0 +1,4 @@
+/// Why a run could not begin.
+struct FormationError: Error, CustomStringConvertible {
+    let description: String
+}
