@@ -14,7 +14,7 @@ final class ReplicaAgreement: Invariant {
     override func looked(_ cluster: SimulatedCluster) {
         turn += 1
         // Compare every two seconds. A state takes a few kilobytes, and a difference does not go away.
-        if turn % 100 == 0 { compare(cluster) }
+        if turn % 100 == 0, cluster.options.checksStates { compare(cluster) }
     }
 
     override func ended(_ cluster: SimulatedCluster) {

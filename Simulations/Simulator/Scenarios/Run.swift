@@ -134,7 +134,7 @@ package struct Run: Sendable {
         (options.keepsTrace, options.keepsRequests) = (keepsTrace, keepsRequests)
         if schedule.workload.isService {
             // In an outage, each of a service's waiting calls is an event.
-            (options.keepsRequests, options.checksAccounts, options.maximumEvents) = (true, false, 50_000_000)
+            (options.keepsRequests, options.checksStates, options.maximumEvents) = (true, false, 50_000_000)
         }
         return SimulatedCluster(seed: schedule.seed, options: options)
     }

@@ -47,7 +47,12 @@ final class Failover<Answer> {
         let sent: Int64 = cluster.time
         guard sent < deadline else { return done(nil, isInDoubt) }
         let (node, wait) = (nodes.choose(among: untried, needsLog: needsLog), max(0, waitEnds - sent))
-        let exchange = HTTPExchange<Reply>(with: node, cluster) { [self] in judge($0, of: node, sent: sent) }
+        // An attempt that waits for its turn is no sign of a stalled node.
+        if wait == 0 { nodes.beginAttempt(at: node) }
+        let exchange = HTTPExchange<Reply>(with: node, cluster) { [self] outcome in
+            if wait == 0 { nodes.endAttempt(at: node) }
+            judge(outcome, of: node, sent: sent)
+        }
         exchange.send(timeout: min(wait + patience, deadline - sent), whileStarting: .undecided) { [handler] in
             handler($0, wait, $1)
         }

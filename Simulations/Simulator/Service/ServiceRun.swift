@@ -1,4 +1,5 @@
 import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// Plays a user's scenario: the load and the faults, then a calm time in which all calls end, and then the export.
 enum ServiceRun {
@@ -20,6 +21,11 @@ enum ServiceRun {
         let waits: [Int64] = rules.map(\.maximumWait) + schedule.workload.loads.compactMap(\.service?.slotWait)
         _ = cluster.run(atMost: longestSettling + waits.sorted().suffix(2).reduce(0, +)) { _ in service.isSettled }
         cluster.run(for: lastWait)
+        // A node that was removed, or has lost its disk, takes a while to come back.
+        if schedule.faults.contains(where: { $0.kind == .leave }) { cluster.run(for: Liveness.recovery) }
+        _ = cluster.run(atMost: longestSettling) { cluster in
+            cluster.living.allSatisfy { cluster.nodes[$0].process!.runtime.ruleNames.count >= rules.count }
+        }
         var bills: [String: [String: Int64]] = [:]
         for rule in rules where rule.billedPeriod != nil {
             bills[rule.name] = BillReader(cluster: cluster).bill(of: rule)

@@ -20,7 +20,7 @@ extension Workload {
         let changes: [RuleChange]
         do { changes = try rules.map { .put(try $0.rule()) } } catch { return "a rule is not valid: \(error)" }
         var options = SimulatedCluster.Options()
-        options.checksAccounts = false
+        options.checksStates = false
         let cluster = SimulatedCluster(seed: 1, options: options)
         cluster.form()
         switch cluster.leader.flatMap({ cluster.change($0, changes) }) {

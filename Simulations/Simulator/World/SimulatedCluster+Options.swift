@@ -24,8 +24,9 @@ extension SimulatedCluster {
         package var keepsTrace = false
         /// Keep what callers have seen of each request, and the events that a story needs.
         package var keepsRequests: Bool = false
-        /// Whether each change of an account checks its invariants. Once set, that holds for the whole process.
-        var checksAccounts: Bool = true
+        /// Whether replicas are compared during the run, and each change of an account checks its invariants. The
+        /// latter then holds for the whole process.
+        var checksStates: Bool = true
         /// The maximum number of events in flight, and of events at a single instant. A few hundred is typical.
         var maximumEvents: Int = 200_000
 

@@ -133,7 +133,7 @@ package final class SimulatedCluster {
 
     /// A cluster whose nodes all start at time 0. The first leader proposes `options.rules`.
     package init(seed: UInt64, options: Options = Options()) {
-        if options.checksAccounts { checkAccountsAlways() }
+        if options.checksStates { checkAccountsAlways() }
         self.seed = seed
         self.options = options
         parameters = options.parameters

@@ -39,10 +39,11 @@ struct ServiceTests {
 
     @Test(arguments: ["powerLoss", "pause"])
     func aSilentNodeCostsTheTimeOfOneAttempt(fault: String) throws {
-        let answer: ServiceAnswer = try run(
-            load: "{rule: api, perSecond: 20}", seconds: 5, faults: "{at: 1s, for: 3s, \(fault): leader}"
-        ).answer
+        let (result, answer) = try run(
+            load: "{rule: api, perSecond: 20}", seconds: 5, faults: "{at: 1s, for: 3s, \(fault): leader}")
         #expect(answer.total.failed == 0 && answer.total.longestWait / (Self.second / 10) == 20, "\(answer.text)")
+        // The later calls avoid a node that has not answered.
+        #expect((1...8).contains(result.service!.calls.count { $0.ended - $0.asked >= 2 * Self.second }))
         expectExactBill(answer)
     }
 
