@@ -8,17 +8,18 @@ package struct DecimalText {
 
     /// Nil if the text does not begin with a number of at most 19 digits.
     package init?(_ text: String) {
-        guard text.utf8.count < 64, let match = text.wholeMatch(of: #/([-+]?)([0-9]*)(?:\.([0-9]+))? *([^0-9]*)/#)
-        else {
-            return nil
-        }
-        let fraction: Substring = match.3 ?? ""
-        guard match.2.count + fraction.count <= 19, let digits = Int128(match.1 + match.2 + fraction) else {
-            return nil
-        }
+        func isDigit(_ character: Character) -> Bool { character.isASCII && character.isNumber }
+        let sign: Substring = text.prefix(text.first == "-" || text.first == "+" ? 1 : 0)
+        let whole: Substring = text[sign.endIndex...].prefix(while: isDigit)
+        var rest: Substring = text[whole.endIndex...]
+        let fraction: Substring = rest.first == "." ? rest.dropFirst().prefix(while: isDigit) : ""
+        if !fraction.isEmpty { rest = text[fraction.endIndex...] }
+        guard whole.count + fraction.count <= 19, let digits = Int128(sign + whole + fraction),
+            rest.first != ".", !rest.contains(where: \.isNumber)
+        else { return nil }
         self.digits = digits
         scale = fraction.reduce(1) { power, _ in power * 10 }
-        unit = String(match.4)
+        unit = String(rest.drop { $0 == " " })
     }
 
     /// The product; nil if it has a fraction, or is too large.

@@ -7,7 +7,13 @@ struct FaultReader {
     private let targets: TargetReader
 
     init(_ node: Document, path: String, targets: TargetReader) {
-        (self.node, self.path, self.targets) = (node, path, targets)
+        // A tool that follows YAML 1.1 reads `on` as a flag, and writes it back as `true`.
+        let entries: [Document.Entry] = node.entries.map {
+            Document.Entry(key: $0.key == "true" ? "on" : $0.key, position: $0.position, value: $0.value)
+        }
+        (self.node, self.path, self.targets) = (
+            Document(content: .map(entries), position: node.position), path, targets
+        )
     }
 
     /// Nil after a problem.

@@ -60,6 +60,14 @@ struct ScenarioFaultTests {
         #expect(targets.allSatisfy(schedules.map { $0.faults[0].target }.contains))
     }
 
+    @Test(arguments: [
+        "at: 1500 ms, loss: 20 %, on: a", "loss: '20.0%', 'on': \"a\", at: +1.50 seconds",
+        "at: .025min, loss: 20%, true: a",
+    ])
+    func otherSpellingsMeanTheSame(fault: String) throws {
+        #expect(try Self.schedule(fault) == Self.schedule("at: 1.5s, loss: 20%, on: a"))
+    }
+
     @Test func faultsOfDisksGetRealFiles() throws {
         #expect(try Self.schedule("at: 1s, bitRot: 1").conditions.logsInFiles)
     }
@@ -72,6 +80,7 @@ struct ScenarioFaultTests {
         ("crash: 1", "7:5: faults[0]: field 'at' is missing"),
         ("at: 5, crash: 1", "7:10: faults[0]: field 'at': found '5'; expected a duration such as 50ms or 1.5s"),
         ("at: -1s, crash: 1", "7:10: faults[0]: field 'at': found '-1s'"),
+        ("at: 1m30s, crash: 1", "7:10: faults[0]: field 'at': found '1m30s'"),
         ("at: 0.5ns, crash: 1", "7:10: faults[0]: field 'at': found '0.5ns'"),
         ("at: 9999999999999999999d, crash: 1", "7:10: faults[0]: field 'at'"),
         ("at: 10s, crash: 1", "7:5: the fault 'crash' begins at 10s, but the scenario ends at 10s"),
