@@ -28,8 +28,9 @@ struct Spending {
         /// The smallest of those quotas, and the most overage, if its plan is not certain.
         var least: [Model.Period.Counter: Int]
         var overage: Int
+        /// The tokens of earlier calls that stood before it in its quota, and have come back since.
+        var behind: Int = 0
 
-        /// Its quotas stay known: the tokens that come back are later overage, so those quotas have still paid.
         mutating func undo() {
             ticket = nil
             id = nil
@@ -83,6 +84,7 @@ struct Spending {
     mutating func settle(_ ticket: Witness.Ticket, at used: Int, mayStayOpen: Bool = false) {
         guard let at = entries.lastIndex(where: { $0.ticket == ticket }) else { return }
         let entry: Entry = entries[at]
+        noteReturn(of: max(0, entry.tokens - used), at: at)
         (entries[at].tokens, entries[at].admitted) = (min(entry.tokens, used), min(entry.admitted, used))
         (entries[at].ticket, entries[at].spentAt) = (mayStayOpen ? ticket : nil, entry.time)
         (entries[at].unrefunded, entries[at].counted) = (min(entry.unrefunded, used), min(entry.counted, used))
@@ -90,6 +92,16 @@ struct Spending {
         refund(
             entry.unrefunded - entries[at].unrefunded - (entry.tokens - entries[at].tokens),
             by: entry.spentAt + Model.undoTime)
+    }
+
+    /// The quota that these tokens free pays for later calls, also if it has been lowered since.
+    private mutating func noteReturn(of tokens: Int, at place: Int) {
+        for later in entries.indices.dropFirst(place + 1) where tokens > 0 {
+            entries[later].behind += tokens
+            for (counter, limit) in entries[place].limits where entries[later].limits[counter] ?? .max < limit {
+                entries[later].limits[counter] = limit
+            }
+        }
     }
 
     /// Takes tokens off those that are spent by `time`. The latest go first, since all open windows have them.
@@ -114,7 +126,10 @@ struct Spending {
         // An id that was forgotten may have served an earlier call.
         let last: Double? = entries.last { $0.id == id }?.time
         let own: Int = entries.filter { $0.id == id && $0.time == last }.total(\.admitted)
-        for i in entries.indices where entries[i].id == id && entries[i].time == last { entries[i].undo() }
+        for i in entries.indices where entries[i].id == id && entries[i].time == last {
+            noteReturn(of: entries[i].tokens, at: i)
+            entries[i].undo()
+        }
         refund(max(0, cost - own), by: time)
     }
 
@@ -204,7 +219,7 @@ struct Spending {
             var used: Int = 0
             for entry in all where entry.time < start && (counter.slides || entry.limits[counter] != nil) {
                 let tokens: Int = min(entry.tokens, entry.counted)
-                earlier += counter.slides ? tokens : max(0, min(tokens, entry.least[counter]! - used))
+                earlier += counter.slides ? tokens : max(0, min(tokens, entry.least[counter]! - used - entry.behind))
                 used += tokens
             }
             let overage: Int = judged.map(\.overage).max()!
