@@ -41,13 +41,17 @@ private struct RecordedWindow {
 
     /// Its rows that differ from those of `old`. Those that lose tokens come first.
     func changes(since old: RecordedWindow?) -> [RowChange] {
-        let emptied: [PlanRow] = (old?.rows.all ?? []).filter { row(of: $0.plan) == nil }.map { gone in
+        var all: [RowChange] = []
+        func add(_ row: PlanRow) {
+            guard let change = change(of: row, since: old) else { return }
+            all.insert(change, at: change.tokens < 0 ? all.count { $0.tokens < 0 } : all.count)
+        }
+        for gone in old?.rows.all ?? [] where !rows.all.contains(where: { $0.plan == gone.plan }) {
             var empty = PlanRow(plan: gone.plan, limit: gone.limit)
             empty.leftAt = gone.leftAt > 0 ? gone.leftAt : billed.end
-            return empty
+            add(empty)
         }
-        let changed: [RowChange] = (emptied + rows.all).compactMap { change(of: $0, since: old) }
-        var all: [RowChange] = changed.filter { $0.tokens < 0 } + changed.filter { $0.tokens >= 0 }
+        for row in rows.all { add(row) }
         var used: Int64 = old?.rows.used ?? 0
         for i in all.indices {
             used += all[i].tokens
@@ -84,6 +88,12 @@ private struct RecordedWindow {
     }
 }
 
+extension RecordedWindow {
+    init(_ window: KeptWindow, of account: borrowing Account) {
+        self.init(billed: window.billed, rows: Splitter.rows(of: window, in: account))
+    }
+}
+
 /// Compares the rows that a key has before and after an operation.
 package struct RowComparison {
     /// The row that an operation is about. It gets a change even if it is the same as before.
@@ -99,15 +109,16 @@ package struct RowComparison {
         }
     }
 
-    /// The windows that a key's counter has. The present one comes last, even if it has not opened.
+    /// The windows that a key's counter has.
     private struct Latest {
-        var windows: [KeptWindow]
+        /// Oldest first.
+        let ended: [KeptWindow]
+        /// It need not have opened.
+        let present: KeptWindow
         let period: Period
         /// Whether the present window has dates that stay, whenever its first request comes.
         let isDated: Bool
         let mayStartLate: Bool
-
-        var present: KeptWindow { windows[windows.count - 1] }
     }
 
     private let journal: UInt64
@@ -127,12 +138,12 @@ package struct RowComparison {
         let later: Latest = latest(of: new)
         let readsKept: Bool =
             new.hasChanged(.kept) || new.hasChanged(.splits) || later.mayStartLate || earlier.present.used == 0
-            || later.present.used == 0 || focus?.time ?? .max < later.windows[0].billed.start
+            || later.present.used == 0 || focus?.time ?? .max < (later.ended.first ?? later.present).billed.start
         var before: [RecordedWindow] = windows(earlier, of: old, withKept: readsKept)
         let after: [RecordedWindow] = windows(later, of: new, withKept: readsKept)
 
         // A call is not to blame for what a new limit has done to the overage, so that comes first.
-        var all: [RowChange] = follow(&before[before.count - 1], to: after[after.count - 1])
+        let followed: [RowChange] = follow(&before[before.count - 1], to: after[after.count - 1])
         var changed: [RowChange] = changes(from: before, to: after)
         if beginsWindow(later, after: earlier) { changed.append(after[after.count - 1].unchanged(.window)) }
         if let focus, !changed.contains(where: { $0.subject == .usage }) {
@@ -141,14 +152,17 @@ package struct RowComparison {
             changed.removeAll { $0.subject == .limit && $0.plan == nothing.plan && $0.row == nothing.row }
             changed.append(nothing)
         }
-        all += changed
-        for i in all.indices where later.mayStartLate || all[i].row.start != later.present.billed.start {
-            all[i].shownStart = shownStart(of: all[i].row.start, in: new, later)
+        if !followed.isEmpty { changed = followed + changed }
+        for i in changed.indices where later.mayStartLate || changed[i].row.start != later.present.billed.start {
+            changed[i].shownStart = shownStart(of: changed[i].row.start, in: new, later)
         }
-        return all
+        return changed
     }
 
     private func changes(from before: [RecordedWindow], to after: [RecordedWindow]) -> [RowChange] {
+        if before.count == 1, after.count == 1, before[0].billed.start == after[0].billed.start {
+            return after[0].changes(since: before[0])
+        }
         // A window without usage is not kept.
         let emptied: [RowChange] = before.filter { old in !after.contains { $0.billed.start == old.billed.start } }
             .flatMap { old in
@@ -201,14 +215,15 @@ package struct RowComparison {
     // MARK: A key's windows
 
     private func windows(_ latest: Latest, of account: Account, withKept: Bool) -> [RecordedWindow] {
-        let kept: [KeptWindow] = (withKept ? account.kept?.all ?? [] : []).filter { $0.counter == journal }
+        var ended: [KeptWindow] = latest.ended
+        if withKept, let kept = account.kept { ended = kept.all.filter { $0.counter == journal } + ended }
+        var all: [RecordedWindow] = []
         // That a window expires is no change.
-        let ended: [KeptWindow] = (kept + latest.windows.dropLast()).filter {
-            $0.used > 0 && policy.keeps($0, at: now.clock)
+        for window in ended where window.used > 0 && policy.keeps(window, at: now.clock) {
+            all.append(RecordedWindow(window, of: account))
         }
-        return (ended + [latest.present]).map {
-            RecordedWindow(billed: $0.billed, rows: Splitter.rows(of: $0, in: account))
-        }
+        all.append(RecordedWindow(latest.present, of: account))
+        return all
     }
 
     private func latest(of account: Account) -> Latest {
@@ -223,7 +238,7 @@ package struct RowComparison {
         var present: KeptWindow = tally.recorded(window, per: period)
         present.billed.start = bill.current.start
         return Latest(
-            windows: windows + [present], period: period,
+            ended: windows, present: present, period: period,
             isDated: window.isOpen || terms.isFixed && now.time < window.stored?.end ?? 0,
             mayStartLate: window.counter.previousUsed > 0 && bill.followsBriefWindow(per: period))
     }
