@@ -98,6 +98,7 @@ extension Model {
     }
 
     /// A late commit counts in its reservation's rows. Where such a row is final or was replaced, it is a charge.
+    /// A reservation that no quota has counted gets onto no bill.
     private mutating func chargeLate(_ late: Reservation, under rule: Rule) {
         var part: Reservation = late
         part.plan = rule.known(late.plan)
@@ -115,7 +116,8 @@ extension Model {
             return part.end(ofWindowIn: period.counter) <= now || own.plan != present.plan
         }
         let credits: Int = self[name].credits
-        charge(part.permit, under: present, isBilled: true, sparing: earlier.map(\.period.counter))
+        let spared: [(period: Period, tokens: Int?)] = part.isBilled ? earlier : present.periods
+        charge(part.permit, under: present, isBilled: true, sparing: spared.map(\.period.counter))
         let mayPay: Int = min(self[name].credits, cost - (credits - self[name].credits))
         for (period, tokens) in earlier {
             var window: Window = self[name].windows[period.counter] ?? window(of: name, period, tokens: tokens)

@@ -93,6 +93,7 @@ struct Books: Sendable {
             case .keepBriefly(let end): keepBriefly(account.setting.rule, until: end)
             case .changeHolds(let change):
                 holds.update(of: account.id) { [id = account.id] in $0.apply(change, to: id) }
+                if case .endWindows = change { expired.apply(change, to: account.id) }
             case .shareBill, .namePlan: break
             }
         }

@@ -104,6 +104,9 @@ package struct Semantics: Equatable, Sendable {
     package var forgetsResets: Bool = false
     /// A commit whose row its rule has dropped is told that the row is final.
     package var callsDroppedRowsFinal: Bool = false
+    /// While a rule lacks a period, the rest of a reservation comes off that period's final rows. It stays in a kept
+    /// window. Unless the period is one of the calendar, it frees no credits that later calls have spent.
+    package var reopensLostPeriods: Bool = false
 
     // MARK: Keys
 

@@ -51,6 +51,80 @@ struct LateCommitTests {
         #expect(rows.map(\.plan) == ["big", nil] && rows.map(\.used) == [7, 1] && run.disagreement == nil)
     }
 
+    @Test(arguments: [true, false])
+    func afterTheExpiryItFindsAnEmptyWindowThatHasEndedEarly(endsAfterExpiry: Bool) {
+        let run = ModelRun(Model.Rule("r", quotas: quota(20, in: 30 * day)))
+        run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 8)], life: 300, billsProgress: true))
+        let waited: Double = endsAfterExpiry ? 400 : 10
+        run.perform(.wait(seconds: waited))
+        run.change(endsAfterExpiry ? .newWindow : .reset)
+        run.perform(.wait(seconds: 500))
+        run.take(5)
+        run.call(.commit(id: 1, actual: 3))
+        let rows = run.call(.pastUsage(rule: "r", key: "k", per: .duration(30 * day), seconds: hour)).past?.rows ?? []
+        #expect(rows.map(\.used) == [3, 5] && run.disagreement == nil)
+        #expect(rows.first.map { $0.end < Double(february20) + waited + 60 } == true)
+    }
+
+    @Test func afterTheExpiryItReopensNoHourThatHasEndedEarlyAndIsFinal() {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(20, per: .calendar(.hour))]))
+        run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 15)], life: 3_600, billsProgress: true))
+        run.change(.newWindow)
+        run.perform(.wait(seconds: 66 * 60))
+        run.take(8)
+        run.call(.commit(id: 1, actual: 1))
+        #expect(run.look()?.quotas[0].used == 9 && run.disagreement == nil)
+    }
+
+    @Test func afterTheExpiryItCountsInNoQuotaThatItsRuleHasGotSince() {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(10, per: 900)))
+        run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 3)], life: 300, billsProgress: true))
+        var billed = Model.Rule("r", quotas: monthly(100))
+        billed.journal = .calendar(.month)
+        run.call(.put(billed))
+        run.perform(.wait(seconds: 400))
+        run.call(.commit(id: 1, actual: 2))
+        run.take(1)
+        run.call(.journal(rule: "r"))
+        #expect(run.look()?.quotas[0].used == 1 && run.disagreement == nil)
+    }
+
+    @Test func aFinalBillKeepsThemWhileItsRuleIsDeleted() {
+        let rule = Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.hour))])
+        let run = ModelRun(rule)
+        run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 7)], life: 3_600, billsProgress: true))
+        run.change(.newWindow)
+        run.perform(.wait(seconds: 40 * 60))
+        run.call(.delete(rule: "r"))
+        run.call(.commit(id: 1, actual: 0))
+        run.call(.put(rule))
+        #expect(run.look()?.quotas[0].previousUsed == 7 && run.disagreement == nil)
+    }
+
+    @Test func aKeptWindowTakesThemBackWhileItsRuleIsDeleted() {
+        let rule = Model.Rule("r", quotas: monthly(40))
+        let run = ModelRun(rule)
+        run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 2)], life: 3_600, billsProgress: false))
+        run.change(.reset)
+        run.take(3)
+        run.change(.reset)
+        run.call(.delete(rule: "r"))
+        run.call(.commit(id: 1, actual: 0))
+        run.call(.put(rule))
+        let rows = run.call(.pastUsage(rule: "r", key: "k", per: .calendar(.month), seconds: hour)).past?.rows ?? []
+        #expect(rows.map(\.used) == [3] && run.disagreement == nil)
+    }
+
+    @Test func theyFreeLaterCreditsAlsoIfTheRuleHasLostTheirPeriod() {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(10, per: .aligned(900))]))
+        run.call(.reserve(id: 1, [Model.Permit("r", "k", cost: 1)], life: 300, billsProgress: false))
+        run.change(.credit(4))
+        run.take(10)
+        run.call(.put(Model.Rule("r", quotas: monthly(11))))
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.look()?.credits == 4 && run.disagreement == nil)
+    }
+
     @Test func theWindowOfAnotherPlanIsNoGainToTheKey() {
         let settled = commit(after: 90, plans: ["big": Model.Plan(quotas: monthly(500))])
         #expect(settled == .init(returned: 0, isAfterFinalBill: true))

@@ -37,6 +37,7 @@ extension Semantics {
             sharesQuotasAcrossPeriods = true
             chargesLateCommitsNow = true
             callsDroppedRowsFinal = true
+            reopensLostPeriods = true
             stampsExemptTokens = true
             drainsTurnsAsGiven = true
             holdsResetTurns = true

@@ -129,7 +129,7 @@ struct ChangeStep {
         if updatesBills { Bookkeeper(at: books.now).update(&account, as: Customer(key: KeyBytes(item.key))) }
         books.save(account, as: cause)
         guard item.action == .erase else { return records }
-        books.expired.erase(id)
+        books.expired.apply(.erase(marks: true), to: id)
         books.notices.forget(item.key, ofRule: request.rule)
         books.journal.erase(item.key, id, ofRule: request.rule, by: author, at: books.now.time)
         return records

@@ -135,7 +135,8 @@ enum ReturnStep {
             accounts[i].holds = books.holds.held(in: accounts[i])
         }
         let results: [EndedReservation.Result] = Returns(at: books.now).end(
-            reserved, actual: actual, keys: Array(keys), on: &accounts)
+            reserved, actual: actual, keys: Array(keys), on: &accounts,
+            pastPeriods: { books.rules.pastPeriods[$0] ?? [] })
         for account in accounts {
             var cause = Journal.Cause(kind, note: reserved.note)
             let part: Reserved.Part? = reserved.parts.first { $0.account == account.id && !$0.counters.isEmpty }

@@ -38,11 +38,11 @@ struct ExpiredReservations: Sendable {
 
     mutating func sweep(at clock: ClusterClock) { _ = table.takeExpired(at: clock.steady, most: Holds.expiredAtOnce) }
 
-    /// Makes an erased key's parts count nothing, and forgets its name.
-    mutating func erase(_ account: BucketID) {
+    /// Changes each reservation of a key. An erased key also loses its name.
+    mutating func apply(_ change: Reserved.Change, to account: BucketID) {
         for id in table.ids(of: account) {
             var entry: Entry = table[id]!
-            entry.reserved.apply(.erase(marks: true), to: account)
+            entry.reserved.apply(change, to: account)
             for i in entry.names.indices where entry.reserved.parts[i].isErased { entry.names[i] = nil }
             table.replace(id, with: entry)
         }

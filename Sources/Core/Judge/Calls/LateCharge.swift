@@ -38,10 +38,13 @@ package struct LateCharge {
 
     /// Returns the tokens that open windows have got, or nil if the key's next window cannot open yet.
     package func apply(to account: inout Account) -> Int64? {
-        guard let limits = part.limits else { return tokens }
+        guard let limits = presentLimits(of: account) ?? part.limits else { return tokens }
+        // A quota that its rule has got since would not have counted a commit in time either.
+        if part.counters.isEmpty, !now.semantics.chargesLateCommitsNow {
+            return chargeNow(limits, sparing: account.tallies.map(\.id), to: &account) == nil ? nil : 0
+        }
         let rows: [EarlierRow] = earlierRows(in: &account)
-        guard let present = chargeNow(presentLimits(of: account) ?? limits, sparing: rows.map(\.terms.id), to: &account)
-        else { return nil }
+        guard let present = chargeNow(limits, sparing: rows.map(\.terms.id), to: &account) else { return nil }
         for row in rows { count(in: row, mayPay: tokens - present.paid, &account) }
         return present.windows.isEmpty && !rows.isEmpty && rows.allSatisfy(\.hasEnded) ? 0 : tokens
     }
@@ -62,7 +65,8 @@ package struct LateCharge {
         let requested: PlanID = presentLimits(of: account)?.plan ?? part.plan
         let present: PlanID = account.tier(in: policy, requested: requested, at: now.time).tier.id
         return account.counters(under: part.limits!, at: now.clock).withWindows.compactMap { terms, period in
-            let windows = PastWindows(terms, per: period, of: Customer(key: key), under: policy, at: now)
+            var windows = PastWindows(terms, per: period, of: Customer(key: key), under: policy, at: now)
+            windows.knownEnd = part.windowsEndedAfter.map { part.time.moved(by: $0) }
             guard part.counters.contains(terms.id), part.time <= now.time,
                 let end = windows.end(ofWindowAt: part.time, in: &account), end <= now.time || terms.plan != present,
                 !now.closing.isClosed(end, of: period, at: now.clock),

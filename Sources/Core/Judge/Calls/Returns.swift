@@ -34,6 +34,8 @@ package struct Returns {
         let plan: UInt32
         /// See ``Reserved/Part/earlierOverage``. Nil for other calls.
         var earlierOverage: Int64?
+        /// The period that has counted them, if their rule has lost it.
+        var lostPeriod: Period?
     }
 
     private let now: Moment
@@ -178,10 +180,11 @@ package struct Returns {
     }
 
     /// Puts the rest of each part back into the rate and the windows that have counted it. `keys` has the place of
-    /// each part's account.
-    package func end(_ reserved: Reserved, actual: ActualCosts, keys: [Int], on accounts: inout [Account])
-        -> [EndedReservation.Result]
-    {
+    /// each part's account, and `pastPeriods` gives all periods that the rule with a hash has had.
+    package func end(
+        _ reserved: Reserved, actual: ActualCosts, keys: [Int], on accounts: inout [Account],
+        pastPeriods: (UInt64) -> [Period]
+    ) -> [EndedReservation.Result] {
         let parts: [Reserved.Part] = reserved.parts
         precondition(keys.count == parts.count, "a part of a reservation has no account")
         for (i, part) in parts.enumerated() where part.cost > 0 {
@@ -192,7 +195,8 @@ package struct Returns {
         // Credits that it has held can be repaid now, even if it has no rest.
         let settles: Bool = !now.semantics.billsWholeWindows
         for (i, part) in parts.enumerated() where actual[i] < part.cost || settles && part.credits > 0 {
-            let (tokens, isLate) = putBack(max(0, part.cost - actual[i]), of: part, to: &accounts[keys[i]])
+            let (tokens, isLate) = putBack(
+                max(0, part.cost - actual[i]), of: part, to: &accounts[keys[i]], pastPeriods: pastPeriods)
             // One number for all permits has one result.
             let at: Int = min(i, results.count - 1)
             if isLate, actual[i] < part.cost { results[at].isAfterFinalBill = true }
@@ -206,14 +210,17 @@ package struct Returns {
 
     /// It is late if a quota of the plan that has admitted it keeps the tokens for its bill. Then only those count as
     /// returned that the plan's other quotas or the key's credits get back.
-    private func putBack(_ rest: Int64, of part: Reserved.Part, to account: inout Account) -> (
-        returned: Int64, isLate: Bool
-    ) {
+    private func putBack(
+        _ rest: Int64, of part: Reserved.Part, to account: inout Account, pastPeriods: (UInt64) -> [Period]
+    ) -> (returned: Int64, isLate: Bool) {
         var (credits, offBill, isLate, isBack): (Int64, Int64, Bool, Bool) = (min(rest, part.credits), 0, false, false)
         let present: ShortList<CounterTerms> = part.limits.map { account.counters(under: $0, at: now.clock) } ?? []
-        let tokens = Tokens(count: rest, time: part.time, plan: part.plan.number, earlierOverage: part.earlierOverage)
+        var tokens = Tokens(count: rest, time: part.time, plan: part.plan.number, earlierOverage: part.earlierOverage)
         for case (let i, let id?) in part.counters.enumerated() {
             let terms: CounterTerms? = present.first { $0.id == id }
+            let isLost: Bool = terms == nil && !now.semantics.reopensLostPeriods
+            tokens.lostPeriod =
+                isLost ? pastPeriods(part.rule).first { CounterTerms.id(of: $0, in: account.id) == id } : nil
             var isKept: Bool = terms?.period?.isSliding == false
             let own: Credits = .upTo(i == 0 ? credits : 0)
             switch putBack(tokens, to: id, terms, own, &account) {
@@ -276,6 +283,11 @@ package struct Returns {
             {
                 return .final
             }
+            if let period = returned.lostPeriod, let end = isLatest ? counter.end : billed?.end,
+                isClosed(end, of: period, to: credits)
+            {
+                return .final
+            }
             freed = max(0, min((billed?.fromCredits ?? 0) - held.credits, paid))
         case .of(let returned):
             guard var billed else { break }
@@ -291,7 +303,7 @@ package struct Returns {
         let used: Int64 = isLatest ? counter.used : counter.previousUsed
         var rest: Int64 = max(min(held.tokens, used), used - tokens)
         if !now.semantics.billsWholeWindows, let billed, billed.fromCredits > 0 || account.splits != nil,
-            let period = terms?.period?.counter ?? account.period(ofCounter: id)
+            let period = (terms?.period ?? returned.lostPeriod)?.counter ?? account.period(ofCounter: id)
         {
             let before = KeptWindow(counter: period, used: used, billed: billed)
             // A replay can leave a reservation without its row, which then cannot protect its tokens.
@@ -335,12 +347,13 @@ package struct Returns {
         -> Fate
     {
         let time: Int64 = tokens.time
-        guard let terms, let kept = account.kept, case var all = kept.all,
+        guard let period = terms?.period ?? tokens.lostPeriod, let kept = account.kept, case var all = kept.all,
             let at = all.firstIndex(where: {
-                $0.counter == terms.period?.counter && $0.billed.start <= time && time < $0.billed.end
-            }), !wasReset(terms.id, account, after: time, before: all[at].billed.end, credits)
+                $0.counter == period.counter && $0.billed.start <= time && time < $0.billed.end
+            }), case let id = terms?.id ?? CounterTerms.id(of: period, in: account.id),
+            !wasReset(id, account, after: time, before: all[at].billed.end, credits)
         else { return .gone }
-        guard !isClosed(all[at].billed.end, terms, to: credits) else { return .final }
+        guard !isClosed(all[at].billed.end, of: period, to: credits) else { return .final }
         let before: KeptWindow = all[at]
         if now.semantics.billsWholeWindows {
             all[at].used = max(0, before.used - tokens.count)
@@ -361,8 +374,12 @@ package struct Returns {
     }
 
     private func isClosed(_ end: Int64, _ terms: CounterTerms, to credits: Credits) -> Bool {
-        if case .upTo = credits { return now.closing.isClosedToReservations(end, of: terms.period, at: now.clock) }
-        return now.closing.isClosed(end, of: terms.period, at: now.clock)
+        isClosed(end, of: terms.period, to: credits)
+    }
+
+    private func isClosed(_ end: Int64, of period: Period?, to credits: Credits) -> Bool {
+        if case .upTo = credits { return now.closing.isClosedToReservations(end, of: period, at: now.clock) }
+        return now.closing.isClosed(end, of: period, at: now.clock)
     }
 
     private func isPrevious(_ time: Int64, to counter: Counter, _ bill: Bill?, _ terms: CounterTerms?) -> Bool {

@@ -169,6 +169,7 @@ package struct Bookkeeper {
     ) {
         let (tally, old): (Tally, Window) = (account[counter: terms.id], account.window(terms, at: now))
         guard old.isOpen || terms.hasWindows else { return }
+        if !now.semantics.chargesLateCommitsNow { account.effects.append(.changeHolds(.endWindows(at: now.time))) }
         var bill: Bill = tally.bill(of: old, at: now)
         var leaving: [KeptWindow] = tally.windows(displacedBy: old, at: now)
         var counter = Counter(start: now.time, end: terms.end(ofWindowAt: now.time), limit: terms.limit)

@@ -12,6 +12,8 @@ struct PastWindows {
     /// The ``Period/counter`` of its windows.
     private let period: UInt64
     private let policy: AccountPolicy
+    /// A time at which a window is known to have ended, even if the key no longer has that window.
+    var knownEnd: Int64?
 
     init(_ terms: CounterTerms, per period: Period, of customer: Customer, under policy: AccountPolicy, at now: Moment)
     {
@@ -30,7 +32,9 @@ struct PastWindows {
         var windows: [KeptWindow] = all(of: account)
         if !windows.contains(where: { $0.contains(time) }) {
             guard opens, let new = missingWindow(at: time, among: windows, of: &account) else { return }
-            guard windows.last?.billed.end ?? 0 <= time, isAfterCounter(time, of: account) else {
+            guard windows.last?.billed.end ?? 0 <= time, isAfterCounter(time, of: account),
+                new.billed.end != knownEnd
+            else {
                 return insert(new, into: &account, change)
             }
             // It opens as a call would have opened it then.
@@ -88,6 +92,7 @@ struct PastWindows {
     /// The empty window at a time, cut to fit between the others; nil if it is too old to be kept.
     private func missingWindow(at time: Int64, among others: [KeptWindow], of account: inout Account) -> KeptWindow? {
         var billed: Bill.Window = terms.billed(unusedUntil: terms.end(ofWindowAt: time))
+        if let knownEnd, knownEnd > time { billed.end = min(billed.end, knownEnd) }
         for other in others.map(\.billed) + (stored(in: account).map { [$0.bill.current] } ?? []) {
             if other.end <= time { billed.start = max(billed.start, other.end) }
             if other.start > time { billed.end = min(billed.end, other.start) }

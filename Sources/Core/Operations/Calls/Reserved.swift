@@ -20,6 +20,9 @@ public struct Reserved: Hashable, Sendable {
         /// The overage that its row had before. Its credits do not pay for that when its rest comes back. From log
         /// format 16 on, the row itself notes that.
         package var earlierOverage: Int64 = 0
+        /// How long after ``time`` a new window or a reset has first ended its key's windows. The key forgets a window
+        /// that its expiry empties, so a late commit could not find that end otherwise.
+        package var windowsEndedAfter: Int64?
         /// The highest number that its caller has reported as used.
         package var progress: Int64 = 0
         package var rate: Rate?
@@ -103,6 +106,8 @@ public struct Reserved: Hashable, Sendable {
         case forgetRate
         /// A counter's usage since this time was replaced. An earlier window still gets its rest.
         case forgetCounter(BucketID, since: Int64)
+        /// The key's open windows end early.
+        case endWindows(at: Int64)
         /// Nothing comes back to an erased key.
         case erase(marks: Bool)
     }
@@ -116,6 +121,9 @@ public struct Reserved: Hashable, Sendable {
             case .forgetRate: parts[i].rate = nil
             case .forgetCounter(let counter, let since):
                 if parts[i].time >= since { parts[i].counters = parts[i].counters.map { $0 == counter ? nil : $0 } }
+            case .endWindows(let time):
+                guard parts[i].windowsEndedAfter == nil, parts[i].time < time else { continue }
+                parts[i].windowsEndedAfter = time - parts[i].time
             case .erase(let marks):
                 (parts[i].counters, parts[i].credits, parts[i].rate, parts[i].watchedKey) = ([], 0, nil, [])
                 parts[i].isErased = marks

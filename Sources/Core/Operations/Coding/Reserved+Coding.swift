@@ -12,8 +12,9 @@ extension ByteWriter {
             writer.write(part.rule)
             writer.write(varying: part.cost)
             let flags: UInt8 = (part.limits == nil ? 0 : 1) | (part.isErased ? 2 : 0)
-            writer.write(flags | (part.earlierOverage > 0 ? 4 : 0))
+            writer.write(flags | (part.earlierOverage > 0 ? 4 : 0) | (part.windowsEndedAfter == nil ? 0 : 8))
             if part.earlierOverage > 0 { writer.write(varying: part.earlierOverage) }
+            if let time = part.windowsEndedAfter { writer.write(varying: time) }
             if let limits = part.limits { writer.write(limits) }
             writer.write(part.time)
             writer.write(each: part.counters) { writer, id in
@@ -43,7 +44,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// Only a reservation that `isStored` in a snapshot can have erased keys, or earlier overage.
+    /// Only a reservation that `isStored` in a snapshot can have erased keys, earlier overage, or ended windows.
     package mutating func readReserved(isStored: Bool = false) throws(DecodingFailure) -> Reserved {
         Reserved(
             id: try read(), life: try readVarying(upTo: JointCall.maximumClientLife), caller: try read(),
@@ -61,9 +62,10 @@ extension ByteReader {
 
     private mutating func readPart(_ isStored: Bool) throws(DecodingFailure) -> Reserved.Part {
         var part = Reserved.Part(account: try readBucketID(), rule: try read(), cost: try readVarying())
-        let flags: Int64 = try readVarying(upTo: isStored ? 7 : 1)
+        let flags: Int64 = try readVarying(upTo: isStored ? 15 : 1)
         part.isErased = flags & 2 != 0
         if flags & 4 != 0 { part.earlierOverage = try readVarying() }
+        if flags & 8 != 0 { part.windowsEndedAfter = try readVarying() }
         if flags & 1 != 0 { part.limits = try readAccountLimits() }
         part.time = try readTime()
         part.counters = try readEach(limit: Quota.maximumPeriods, bytesEach: 1) {
