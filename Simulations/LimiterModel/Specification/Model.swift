@@ -48,7 +48,7 @@ package struct Model {
             let hasUsage: Bool = windows.contains { period, window in
                 window.taken?.keys.contains { $0 + period.length > now } ?? true
             }
-            return hasUsage || storedPlan != nil || planEnd != nil || terms != Terms() || credits > 0
+            return hasUsage || storedPlan != nil || planEnd != nil || terms != Terms() || hasHadCredits
                 || blockedUntil > now || askedPlan != nil && windows.isEmpty
         }
     }
