@@ -140,10 +140,11 @@ extension SimulatedCluster {
 
     // MARK: Connections
 
-    private func connect(_ i: Int, _ process: SimulatedClient.Process) {
+    private func connect(_ i: Int, _ process: SimulatedClient.Process, avoiding: Int? = nil) {
         after(draws.within(1_000_000...30_000_000, .delay, 1_000 + i)) { cluster in
             cluster.onClient(i, process) { cluster in
                 let node = cluster.draws.below(cluster.nodes.count, .load, 1_000 + i)
+                guard node != avoiding else { return cluster.connect(i, process, avoiding: node) }
                 guard let there = cluster.nodes[node].process else { return cluster.connect(i, process) }
                 let id = ClientID(cluster.nextConnection)
                 cluster.nextConnection += 1
@@ -170,12 +171,12 @@ extension SimulatedCluster {
     }
 
     /// Closes the client's connection, or notes that it was lost.
-    private func disconnect(_ i: Int, _ process: SimulatedClient.Process) {
+    private func disconnect(_ i: Int, _ process: SimulatedClient.Process, avoiding: Int? = nil) {
         guard process.connection != nil else { return }
         hangUp(i, process)
         process.connection = nil
         process.runtime.disconnected()
-        connect(i, process)
+        connect(i, process, avoiding: nodes.count > 1 ? avoiding : nil)
     }
 
     /// Lets the node notice that the connection is closed.
@@ -277,6 +278,7 @@ extension SimulatedCluster {
         }
         if carryOutSlots(outputs, of: process, now: now) { finishClient(i, process) }
         if outputs.isToldToGo { disconnect(i, process) }
+        if outputs.isNodeCutOff { disconnect(i, process, avoiding: process.connection?.node) }
     }
 
     // MARK: Requests

@@ -38,6 +38,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var keyRequests = PendingKeyRequests()
     private var passed: PassedCalls
     private var pauses: RulePauses
+    private var cutOffWatch: CutOffWatch
     /// When the last call was passed.
     private var lastPassedAt = ClockTime(ns: 0)
     /// When the client last had a node.
@@ -55,6 +56,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             isolationAfter: configuration.isolation)
         passed = PassedCalls(timeout: configuration.requestTimeout)
         pauses = RulePauses(seed: ~seed)
+        cutOffWatch = CutOffWatch(patience: configuration.silence)
     }
 
     // MARK: Events
@@ -160,6 +162,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         if node != whole.node {
             node = whole.node
+            cutOffWatch.connected()
             holder.connected(to: whole.node, entropy: entropy, now: now)
             holder.repeatAccountRequests(store: store, now: now)
             outputs.keyAnswers += keyRequests.giveUp(isDisconnected: true, now: now)
@@ -314,6 +317,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             outputs.messages += keyRequests.takeUnsent() + passed.takeUnsent()
         }
         outputs.decided += passed.decided.takeAll()
+        for i in outputs.decided.indices { cutOffWatch.note(outputs.decided[i].decision, now: now) }
+        outputs.isNodeCutOff = node != nil && !isLeaving && cutOffWatch.takeTry(now: now)
         var result = ClientOutputs()
         swap(&result, &outputs)
         return result
@@ -404,6 +409,8 @@ public struct ClientOutputs: Sendable {
     public var recording: UInt32??
     /// Whether the client should go to another node, because this one is about to stop.
     public var isToldToGo = false
+    /// Whether the client should go to another node if it finds one, because its calls get no verdicts at this one.
+    public var isNodeCutOff: Bool = false
 
     init() {}
 }

@@ -14,9 +14,13 @@ struct ClientSilenceTests {
         /// Lets `time` pass, then ticks. Returns the number of messages that the client sends.
         @discardableResult
         func pass(_ time: Int64) -> Int {
+            tick(after: time)
+            return runtime.finish(now: now).messages.count
+        }
+
+        func tick(after time: Int64) {
             now = now + time
             runtime.tick(now: now)
-            return runtime.finish(now: now).messages.count
         }
 
         func connect() { runtime.connected(entropy: 1) }
@@ -30,9 +34,9 @@ struct ClientSilenceTests {
             try runtime.receive(.rules(rules), now: now)
         }
 
-        func ask() throws {
+        func ask(number: UInt64 = 1) throws {
             let bucket = runtime.directory!.bucket(limit: try limit(10, burst: 10), key: [1].span.bytes)
-            runtime.submit([PendingRequest(bucket: bucket, key: [1], cost: 1, number: 1)], sink: 0, now: now)
+            runtime.submit([PendingRequest(bucket: bucket, key: [1], cost: 1, number: number)], sink: 0, now: now)
         }
 
         func submit(_ request: SlotRequest) { runtime.submit(request, number: 1, timeout: 60 * second, now: now) }
@@ -89,6 +93,21 @@ struct ClientSilenceTests {
         #expect(!client.isNodeSilent)
         client.pass(20 * millisecond)
         #expect(client.isNodeSilent, "now this one is silent, too")
+    }
+
+    @Test func inAnOutageAClientTriesOtherNodesEverMoreRarely() throws {
+        let client = Client()
+        client.connect()
+        try client.hearRules()
+        var tries: [Int] = []
+        for step in 0..<1_200 {
+            try client.ask(number: UInt64(step + 1))
+            client.tick(after: 100 * millisecond)
+            if client.finish().isNodeCutOff { tries.append(step) }
+        }
+        let pauses: [Int] = zip(tries.dropFirst(), tries).map { $0 - $1 }
+        #expect(tries.first ?? .max < 20 && pauses == pauses.sorted(), "\(tries)")
+        #expect(pauses.first ?? .max < 10 && pauses.last.map((300...310).contains) == true, "\(tries)")
     }
 
     private let slot = SlotID(high: 1, low: 2)

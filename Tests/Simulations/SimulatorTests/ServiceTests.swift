@@ -37,6 +37,18 @@ struct ServiceTests {
         expectExactBill(answer)
     }
 
+    /// Of six clients, some begin at the node that is cut off.
+    @Test(arguments: ["api", "plain"])
+    func anEmbeddedClientLeavesANodeThatIsCutOff(rule: String) throws {
+        let (result, answer) = try run(
+            rules: "{name: api, quota: 9999/day}, {name: plain, rate: 999/s}",
+            load: "{rule: \(rule), keys: 20, perSecond: 60, embedded: 6}", seconds: 7,
+            faults: "{at: 1s, for: 6s, partition: [1]}")
+        let failed = result.service!.calls.filter { $0.outcome == .failed }
+        let first = try #require(result.service!.calls.map(\.asked).min())
+        #expect(!failed.isEmpty && failed.allSatisfy { $0.asked - first < 4 * Self.second }, "\(answer.text)")
+    }
+
     @Test(arguments: ["powerLoss", "pause"])
     func aSilentNodeCostsTheTimeOfOneAttempt(fault: String) throws {
         let (result, answer) = try run(

@@ -359,6 +359,7 @@ final class ClientDriver: @unchecked Sendable {
             isToldToGo = true
             dial()
         }
+        if outputs.isNodeCutOff { dial() }
         if let left, runtime.hasLeft, closeInbox() {
             self.left = nil
             left.succeed()
