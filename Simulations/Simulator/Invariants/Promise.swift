@@ -19,9 +19,9 @@ final class Promise: Invariant {
     override func ended(_ cluster: SimulatedCluster) {
         let books: Books = cluster.books
         for (id, ledger) in zip(books.ids, books.ledgers) {
-            judge(decided: ledger.admitted + (books.forged[id]?.admitted ?? []), of: ledger)
+            judge(decided: ledger.admitted + (books.unnamed[id]?.admitted ?? []), of: ledger)
         }
-        for (id, ledger) in books.forged.sorted(by: { $0.key < $1.key }) where books.place(of: id) == nil {
+        for (id, ledger) in books.unnamed.sorted(by: { $0.key < $1.key }) where books.place(of: id) == nil {
             judge(decided: ledger.admitted, of: ledger)
         }
         // A change of the reserve makes no new version, so no caller can tell which reserve has decided.

@@ -6,8 +6,8 @@ struct Books {
     var ledgers: [Ledger] = []
     /// The bucket of each ledger.
     private(set) var ids: [BucketID] = []
-    /// What owners have admitted of buckets that only a client that lies had named.
-    var forged: [BucketID: Ledger] = [:]
+    /// What owners have admitted of buckets without a ledger: those of a user's service, and of clients that lie.
+    var unnamed: [BucketID: Ledger] = [:]
     private var places: [BucketID: Int] = [:]
     /// The ledgers of each key, one for each of its limits, by the identity of the owner's record.
     private var keys: [BucketID: [Int]] = [:]

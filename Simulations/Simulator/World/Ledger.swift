@@ -69,7 +69,7 @@ package struct Ledger {
     }
 
     /// The key and its rule, for people.
-    var name: String { key.map { "\($0) of \(rule ?? "its callers' limit")" } ?? "a forged bucket" }
+    var name: String { key.map { "\($0) of \(rule ?? "its callers' limit")" } ?? "a bucket" }
 
     /// What was closed to a holder's admission. An allowance stays valid if it was lent before the reserve changed.
     func reserve(closedTo bucket: RequestedBucket) -> Int64 {

@@ -20,7 +20,7 @@ extension SimulatedCluster {
     func withdrawTurn(_ returned: Owner.Admission) -> Bool {
         guard let name = returned.name, let turn = bookedTurns.removeValue(forKey: name) else { return false }
         if let ledger = turn.ledger { books.ledgers[ledger].withdraw(admission: turn.number) }
-        books.forged[turn.bucket]?.withdraw(admission: turn.number)
+        books.unnamed[turn.bucket]?.withdraw(admission: turn.number)
         books.tokensComeBack(to: turn.bucket)
         return true
     }

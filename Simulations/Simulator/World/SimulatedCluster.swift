@@ -347,12 +347,14 @@ package final class SimulatedCluster {
         let book = books.openPlace(ofDecided: admission.id)
         if admission.purpose == .giveBack {
             if withdrawTurn(admission) { return }
+            let number: Int = books.nextAdmission()
             if let book {
-                let number = books.nextAdmission()
                 // A refund names the bucket that its tokens came from, but its time is in the rate in force.
                 let span: Int64 = LimitTag(rule: 0, terms: admission.terms)
                     .convert(-admission.time, to: LimitTag(rule: 0, terms: books.ledgers[book].terms))
                 books.ledgers[book].returned(span, at: time, number: number)
+            } else {
+                books.unnamed[admission.id]?.returned(-admission.time, at: time, number: number)
             }
             trace.fold(UInt64(bitPattern: admission.time))
             books.tokensComeBack(to: admission.id)
@@ -372,7 +374,7 @@ package final class SimulatedCluster {
                 decisionTimes.decided(name, (time + due, books.ledgers[book].version))
             }
         } else {
-            books.forged[admission.id, default: Ledger(terms: admission.terms)].spentByOwner(spent)
+            books.unnamed[admission.id, default: Ledger(terms: admission.terms)].spentByOwner(spent)
         }
         trace.fold(UInt64(bitPattern: admission.time))
         for invariant in ofAdmissions { invariant.ownerAdmitted(admission, at: time + due, by: i, self) }

@@ -52,10 +52,10 @@ import Testing
         #expect(cluster.problems().map { $0.hasSuffix("for normal requests") } == [true])
     }
 
-    @Test func aForgedBucketKeepsItsLimitToo() throws {
+    @Test func aBucketWithoutALedgerKeepsItsLimitToo() throws {
         let terms: BucketTerms = try #require(cluster.bucket(0, rule: "r", key: "k")).terms
         for (tokens, problems) in [(10, 0), (1, 1)] as [(Int64, Int)] {
-            cluster.books.forged[BucketID(high: 1, low: 1), default: Ledger(terms: terms)]
+            cluster.books.unnamed[BucketID(high: 1, low: 1), default: Ledger(terms: terms)]
                 .spentByOwner(tokens * token, at: cluster.time)
             #expect(cluster.problems().count == problems)
         }
