@@ -132,6 +132,9 @@ package struct Fault: Equatable, Sendable {
         package init(rule: Int) { self.rule = rule }
     }
 
+    /// The amount of a crash that ends the process, and not its machine.
+    package static let processOnly: Int64 = 3
+
     /// Nanoseconds after the cluster has formed.
     package var at: Int64
     package var kind: Kind

@@ -10,6 +10,9 @@ extension Fault {
         let burst: String = "\(amount / 10) % of its burst and \((alteration?.rate ?? 1_000) / 10) % of its rate"
         let clients: String = Figures.count(Int(amount), "embedded client")
         switch kind {
+        case .crash where amount < Fault.processOnly: return "\(who) loses power, and stays down for \(time)"
+        case .crashEverybody where amount < Fault.processOnly:
+            return "all running nodes lose power, and stay down for up to \(time)"
         case .crash: return "\(who) crashes, and stays down for \(time)"
         case .crashEverybody: return "all running nodes crash, and stay down for up to \(time)"
         case .stop: return "\(who) stops cleanly, and stays down for \(time)"

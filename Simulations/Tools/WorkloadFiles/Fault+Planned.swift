@@ -60,9 +60,6 @@ extension FaultKind {
 }
 
 extension Fault {
-    /// The amount of a crash that ends the process, and not its machine.
-    fileprivate static let processOnly: Int64 = 3
-
     /// A fault of a scenario as the simulator has it.
     init(_ planned: PlannedFault, in scenario: Scenario) {
         let syntax: FaultKind.Syntax = planned.kind.syntax

@@ -78,6 +78,17 @@ struct ServiceTests {
             faults: Self.outage + ", {at: 5s, crashClients: 1}"
         ).answer
         #expect(try #require(answer.bills[0].billed) > answer.bills[0].admitted, "\(answer.text)")
+        #expect(answer.text.contains("A client that has crashed"))
+    }
+
+    @Test func ofManyLoadsTheTableHasTheWorstOfEachColumn() throws {
+        let failing = (1...9).map { "{rule: api, key: k\($0), perSecond: 4, embedded: 1}" }
+        let answer: ServiceAnswer = try run(
+            rules: Self.meter + ", {name: patient, rate: 100/s}",
+            load: (failing + ["{rule: patient, perSecond: 2}"]).joined(separator: ", "), seconds: 5,
+            faults: "{at: 500ms, for: 4s, pause: all}"
+        ).answer
+        #expect(answer.total.failed > 9 && answer.text.contains("\npatient "), "\(answer.text)")
     }
 
     @Test func aChainKeepsEarlierTokensAndPermitsDoNot() throws {

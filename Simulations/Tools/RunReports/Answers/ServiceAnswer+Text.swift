@@ -6,14 +6,27 @@ extension ServiceAnswer {
     /// The table and the bills, for a terminal.
     package var text: String { (TextTable.lines(of: cells) + [""] + sentences).map(printable).joined(separator: "\n") }
 
-    /// The table with its heading. Of many loads, it has those that have suffered most.
-    var cells: [[String]] {
-        func harm(_ i: Int) -> (Int, Int64) {
-            let figures: CallFigures = rows[i].figures
-            return (figures.failed + figures.wronglyRefused + figures.overLimit, figures.longestWait)
+    /// The loads that have suffered most. The kinds of harm take turns, so that the table has the worst load of each.
+    private var listed: [Row] {
+        let harms: [[Int64]] = rows.map(\.figures).map {
+            [Int64($0.failed), Int64($0.overLimit), Int64($0.wronglyRefused), $0.longestWait]
         }
-        let listed: [Row] = rows.indices.sorted { harm($0) > harm($1) }.prefix(ServiceAnswer.maximumRows).sorted()
-            .map { rows[$0] }
+        var rest: [Int] = Array(rows.indices)
+        var chosen: [Int] = []
+        while chosen.count < ServiceAnswer.maximumRows, let first = rest.first {
+            let kind: Int = chosen.count % harms[first].count
+            // Of loads that are equal in this kind, the one with more of the others comes first.
+            let worst: Int = rest.max {
+                ([harms[$0][kind]] + harms[$0]).lexicographicallyPrecedes([harms[$1][kind]] + harms[$1])
+            }!
+            rest.removeAll { $0 == worst }
+            chosen.append(worst)
+        }
+        return chosen.sorted().map { rows[$0] }
+    }
+
+    /// The table with its heading.
+    var cells: [[String]] {
         let heading: [String] = [
             "load", "calls", "failed", "refused", "wrongly", "over limit", "median", "p99", "longest",
         ]

@@ -29,6 +29,11 @@ package struct ServiceAnswer: Sendable {
         guard let record = result.service else { return nil }
         try self.init(record, requests: result.requests, result.schedule)
         remarks = result.remarksOnFaults
+        if bills.contains(where: { $0.wronglyBilled > 0 }),
+            result.schedule.faults.contains(where: { $0.kind == .clientCrash })
+        {
+            remarks.append("A client that has crashed commits and undoes nothing, which can change the bill.")
+        }
     }
 
     package init(_ record: ServiceRecord, requests: [SeenRequest], _ schedule: Schedule) throws {
