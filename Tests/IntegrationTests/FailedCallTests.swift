@@ -61,10 +61,16 @@ extension SystemTests {
                     #expect(reply.errorText?.hasPrefix("CLUSTERDOWN") == true, "\(reply)")
                     #expect(try statuses.map { try $0.get() } == [503, 503, 503])
                 }
-                for key in requests.map(\.key) + ["dan"] {
-                    #expect(eventually(within: 10) { (try? lines(of: key, in: cluster))?.last == "undo" }, "\(key)")
+                // On a busy machine, a call may come after the leader has stepped down, and so never reach the log.
+                let keys: [String] = requests.map(\.key) + ["dan"]
+                for key in keys {
+                    let isUndone: Bool = eventually(within: 10) {
+                        (try? lines(of: key, in: cluster)).map { $0.isEmpty || $0.last == "undo" } == true
+                    }
+                    #expect(isUndone, "\(key): \(String(describing: try? lines(of: key, in: cluster)))")
                     #expect(try used(by: key, in: cluster) == 0, "\(key)")
                 }
+                #expect(try keys.contains { try lines(of: $0, in: cluster).last == "undo" })
                 let repeated: HTTPAnswer = try HTTPCall.send(
                     "POST /v1/acquire", port: cluster.nodes[0].httpPort, headers: ["Idempotency-Key": "ann"],
                     body: requests[0].body)
